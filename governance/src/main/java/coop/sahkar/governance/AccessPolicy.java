@@ -16,6 +16,7 @@ import java.util.function.Consumer;
  * @param guests the rules for guests as a group
  * @param profile how the pool introduces itself
  * @param models model aliases and the keep-alive limit
+ * @param flexPercent how much a token of idle-only work counts against the daily limits
  * @param tiers by name; always includes {@link #ANONYMOUS} and {@link #MEMBER}
  */
 public record AccessPolicy(
@@ -26,6 +27,7 @@ public record AccessPolicy(
         GuestPolicy guests,
         PoolProfile profile,
         ModelPolicy models,
+        int flexPercent,
         SortedMap<String, Tier> tiers) {
     /** The tier of callers without an API key, who are identified by network address. */
     public static final String ANONYMOUS = "anonymous";
@@ -39,6 +41,8 @@ public record AccessPolicy(
     public static final int MAX_TIERS = 32;
 
     public static final int DEFAULT_GUEST_MACHINES = 2;
+
+    public static final int DEFAULT_FLEX_PERCENT = 10;
 
     /** A new pool allows anonymous access and has no limits. */
     public static final AccessPolicy DEFAULT = new AccessPolicy(true, new TreeMap<>());
@@ -86,6 +90,7 @@ public record AccessPolicy(
                 GuestPolicy.NONE,
                 PoolProfile.EMPTY,
                 ModelPolicy.DEFAULT,
+                DEFAULT_FLEX_PERCENT,
                 tiers);
     }
 
@@ -138,6 +143,10 @@ public record AccessPolicy(
         return with(builder -> builder.models = value);
     }
 
+    public AccessPolicy withFlexPercent(int value) {
+        return with(builder -> builder.flexPercent = value);
+    }
+
     public AccessPolicy withTiers(SortedMap<String, Tier> value) {
         return with(builder -> builder.tiers = value);
     }
@@ -157,6 +166,7 @@ public record AccessPolicy(
         GuestPolicy guests;
         PoolProfile profile;
         ModelPolicy models;
+        int flexPercent;
         SortedMap<String, Tier> tiers;
 
         Builder(AccessPolicy from) {
@@ -167,6 +177,7 @@ public record AccessPolicy(
             guests = from.guests();
             profile = from.profile();
             models = from.models();
+            flexPercent = from.flexPercent();
             tiers = from.tiers();
         }
 
@@ -179,6 +190,7 @@ public record AccessPolicy(
                     guests,
                     profile,
                     models,
+                    flexPercent,
                     tiers);
         }
     }

@@ -40,6 +40,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String ABOUT_TERMS = ABOUT + "terms";
     private static final String ALIASES = "aliases.";
     private static final String MIN_KEEP_ALIVE = "models.min_keep_alive_seconds";
+    private static final String FLEX_PERCENT = "flex.daily_percent";
     private static final int MAX_GUEST_MACHINES = 32;
     private static final String NONE = "none";
     private static final Set<String> BOOLEAN_SETTINGS =
@@ -77,6 +78,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                                         all.put(
                                                 TIERS + tier.name() + "." + name,
                                                 Long.toString(value))));
+        all.put(FLEX_PERCENT, Integer.toString(access.flexPercent()));
         toMap(policy).forEach((name, value) -> all.put(POOL + name, Integer.toString(value)));
         all.put(CACHE_ON_DISK, policy.cacheOnDisk() ? "on" : "off");
         toMap(policy.ledger())
@@ -211,6 +213,8 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                                                     name,
                                                     value,
                                                     ModelPolicy.MAX_KEEP_ALIVE_SECONDS))));
+            case FLEX_PERCENT ->
+                    access.withFlexPercent(Math.toIntExact(parseNumber(name, value, 100)));
             case NEED_CONSENT ->
                     access.withGuests(access.guests().withNeedConsent(parseBoolean(name, value)));
             case GUEST_TOKENS ->

@@ -8,9 +8,10 @@ package coop.sahkar.proto;
  *     maximum length
  * @param runningSessions the account's running requests, this one included
  * @param cachedSessions the account's cached chats
+ * @param flex whether it is idle-only work, which any other session preempts
  */
 @Internal
-public record KvTerms(int expectedTokens, int runningSessions, int cachedSessions) {
+public record KvTerms(int expectedTokens, int runningSessions, int cachedSessions, boolean flex) {
     /** The maximum length is reserved, and the session is never preempted. */
     public static final KvTerms FIXED = new KvTerms(0, 0, 0);
 
@@ -19,6 +20,11 @@ public record KvTerms(int expectedTokens, int runningSessions, int cachedSession
 
     private static final int MAX_ALLOWANCE = 256;
     private static final int ALLOWANCE_DIVISOR = 16;
+
+    /** Creates the terms of a session that is not idle-only. */
+    public KvTerms(int expectedTokens, int runningSessions, int cachedSessions) {
+        this(expectedTokens, runningSessions, cachedSessions, false);
+    }
 
     /** True if stages reserve only what the session uses, and may preempt it. */
     public boolean grows() {
@@ -38,6 +44,6 @@ public record KvTerms(int expectedTokens, int runningSessions, int cachedSession
     }
 
     public KvTerms withExpectedTokens(int tokens) {
-        return new KvTerms(tokens, runningSessions, cachedSessions);
+        return new KvTerms(tokens, runningSessions, cachedSessions, flex);
     }
 }

@@ -172,6 +172,7 @@ public final class Tickets {
                 .setExpectedTokens(ticket.kv().expectedTokens())
                 .setRunningSessions(ticket.kv().runningSessions())
                 .setCachedSessions(ticket.kv().cachedSessions())
+                .setFlex(ticket.kv().flex())
                 .build();
     }
 
@@ -198,7 +199,8 @@ public final class Tickets {
                 new KvTerms(
                         wire.getExpectedTokens(),
                         wire.getRunningSessions(),
-                        wire.getCachedSessions()));
+                        wire.getCachedSessions(),
+                        wire.getFlex()));
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

@@ -31,6 +31,7 @@ import java.util.Optional;
  * @param local whether the request comes from a program on the coordinator's machine, and not
  *     through a proxy there
  * @param cache how the request may use the prefix and image caches
+ * @param flex whether the request is idle-only work
  */
 public record Caller(
         String account,
@@ -45,7 +46,8 @@ public record Caller(
         String suspension,
         boolean node,
         boolean local,
-        CacheOptions cache) {
+        CacheOptions cache,
+        boolean flex) {
 
     /**
      * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
@@ -68,7 +70,8 @@ public record Caller(
                 "",
                 false,
                 false,
-                CacheOptions.DEFAULT);
+                CacheOptions.DEFAULT,
+                false);
     }
 
     static Caller of(Account account, ApiKey key, Tier tier) {
@@ -85,7 +88,8 @@ public record Caller(
                 "",
                 false,
                 false,
-                CacheOptions.DEFAULT);
+                CacheOptions.DEFAULT,
+                false);
     }
 
     /** Returns this caller with the reason that the public record will show for its action. */
@@ -103,7 +107,8 @@ public record Caller(
                 suspension,
                 node,
                 local,
-                cache);
+                cache,
+                flex);
     }
 
     /** Identifies this caller in the public record. */
@@ -125,7 +130,8 @@ public record Caller(
                 suspension,
                 node,
                 local,
-                cache);
+                cache,
+                flex);
     }
 
     /** Returns this visitor or guest with the default of a pool in which guests need consent. */
@@ -143,7 +149,8 @@ public record Caller(
                 suspension,
                 node,
                 local,
-                cache);
+                cache,
+                flex);
     }
 
     /**
@@ -168,7 +175,8 @@ public record Caller(
                 text,
                 node,
                 local,
-                cache);
+                cache,
+                flex);
     }
 
     /** Returns this caller as one of the pool's nodes. */
@@ -186,7 +194,8 @@ public record Caller(
                 suspension,
                 true,
                 local,
-                cache);
+                cache,
+                flex);
     }
 
     /** Returns this caller as a program on the coordinator's machine. */
@@ -204,7 +213,8 @@ public record Caller(
                 suspension,
                 node,
                 true,
-                cache);
+                cache,
+                flex);
     }
 
     public Caller withCache(CacheOptions options) {
@@ -221,7 +231,31 @@ public record Caller(
                 suspension,
                 node,
                 local,
-                options);
+                options,
+                flex);
+    }
+
+    public Caller withFlex(boolean value) {
+        return new Caller(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                servedBy,
+                servedByDefault,
+                suspension,
+                node,
+                local,
+                cache,
+                value);
+    }
+
+    /** True if the request has the limits of idle-only work, which need an API key. */
+    public boolean hasFlexLimits() {
+        return flex && authenticated;
     }
 
     static Caller anonymous(String address, Tier tier) {

@@ -31,6 +31,7 @@ final class LimitsAdapter {
                             case BATCH -> 0;
                             case INTERACTIVE -> 1;
                             case EMBEDDING -> 2;
+                            case FLEX -> 3;
                         })
                 .setSlot(request.slot())
                 .setExtension(request.extension())
@@ -46,6 +47,7 @@ final class LimitsAdapter {
                 switch (r.getWorkload()) {
                     case 1 -> Workload.INTERACTIVE;
                     case 2 -> Workload.EMBEDDING;
+                    case 3 -> Workload.FLEX;
                     default -> Workload.BATCH;
                 },
                 r.getSlot(),

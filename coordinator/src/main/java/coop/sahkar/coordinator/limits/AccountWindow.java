@@ -80,6 +80,7 @@ final class AccountWindow {
             limit = Limit.TOKENS_PER_MINUTE;
             wait = tokenWait;
         }
+        wait = request.countsPerMinute() ? wait : 0;
         if (exceedsConcurrency(request, tier) && wait < SESSION_RETRY_MILLIS) {
             limit = Limit.CONCURRENT_SESSIONS;
             wait = SESSION_RETRY_MILLIS;
@@ -126,11 +127,11 @@ final class AccountWindow {
     /** Counts a granted request without checking limits, such as one that the leader granted. */
     void recordGrant(QuotaRequest request, ClockReading now) {
         expire(now);
-        if (!request.slot() && !request.extension()) {
+        if (!request.slot() && !request.extension() && request.countsPerMinute()) {
             requestWindow(request).add(1, now.millis());
         }
         long added = unreservedTokens(request);
-        tokens.add(added, now.millis());
+        tokens.add(request.countsPerMinute() ? added : 0, now.millis());
         dayTokens += added;
         Reservation reservation =
                 new Reservation(request, heldTokens(request.id()) + added, now.millis());
@@ -172,6 +173,9 @@ final class AccountWindow {
         long reserved = reservation == null ? 0 : reservation.tokens();
         long delta = settlement.tokens() - reserved;
         dayTokens = Math.max(0, dayTokens + delta);
+        if (reservation != null && !reservation.request().countsPerMinute()) {
+            return;
+        }
         if (delta > 0) {
             tokens.add(delta, now.millis());
         } else if (reservation != null) {

@@ -25,4 +25,9 @@ public enum Limit {
     public String label() {
         return label;
     }
+
+    /** True if the limit lasts until midnight, so that no request waits for it. */
+    public boolean isDaily() {
+        return this == TOKENS_PER_DAY || this == GUEST_TOKENS_PER_DAY;
+    }
 }

@@ -35,4 +35,9 @@ public record QuotaRequest(
     public QuotaRequest extendedTo(long newTokens) {
         return new QuotaRequest(id, account, sessions, newTokens, workload, false, true);
     }
+
+    /** True if the limits per minute apply. */
+    boolean countsPerMinute() {
+        return workload != Workload.FLEX;
+    }
 }

@@ -7,5 +7,8 @@ public enum Workload {
     /** A response that is not streamed, or that has several choices or prompts. */
     BATCH,
     /** Embeddings and reranking. */
-    EMBEDDING
+    EMBEDDING,
+
+    /** An account's idle-only work of any kind, to which only the daily limits apply. */
+    FLEX
 }

@@ -57,7 +57,7 @@ public final class LeaseTable {
         long generation;
         List<ShardStatus> shards = List.of();
 
-        /** The models that its last report served; unlike the shards, kept without a stream. */
+        /** The models that it last served; unlike the shards, kept once it leaves or is lost. */
         List<String> servedModels = List.of();
 
         List<HeldShard> onDisk = List.of();
@@ -186,7 +186,9 @@ public final class LeaseTable {
         }
         boolean changed = !lease.onDisk.equals(onDisk);
         lease.onDisk = changed ? List.copyOf(onDisk) : lease.onDisk;
-        lease.servedModels = servedShards(shards).stream().map(ServedShard::modelId).toList();
+        if (!lease.leaving) {
+            lease.servedModels = servedShards(shards).stream().map(ServedShard::modelId).toList();
+        }
         if (!lease.shards.equals(shards)) {
             changed |= !servedShards(lease.shards).equals(servedShards(shards));
             setShards(workerId, lease, List.copyOf(shards));
@@ -398,15 +400,23 @@ public final class LeaseTable {
     }
 
     /**
-     * A worker that is out of contact without having announced that it leaves.
+     * A worker that is out of contact or is stopping, other than for a pause.
      *
      * @param lastHeardMillis the time of its last message
-     * @param silent whether it fell silent, as a suspended or offline machine does; otherwise its
-     *     connection was closed, as by a crash
-     * @param modelIds the models of which it served a shard when it last reported
+     * @param modelIds the models of which it served a shard before
      */
     public record Absence(
-            String workerId, long lastHeardMillis, boolean silent, List<String> modelIds) {}
+            String workerId, long lastHeardMillis, Cause cause, List<String> modelIds) {
+        /** How the worker went. */
+        public enum Cause {
+            /** It fell silent, as a suspended or offline machine does. */
+            SILENCE,
+            /** Its connection was closed without notice. */
+            CRASH,
+            /** It announced that it stops, which it also does for a restart. */
+            STOP
+        }
+    }
 
     /** Returns the absent workers. */
     synchronized List<Absence> absences(long leaseMillis, long nowMillis) {
@@ -416,9 +426,14 @@ public final class LeaseTable {
             long silenceMillis =
                     (lease.open ? nowMillis : lease.endedAtMillis) - lease.lastHeardMillis;
             boolean absent = !lease.open || silenceMillis >= timeoutMillis;
-            if (absent && !lease.leaving) {
-                boolean silent = silenceMillis > timeoutMillis / 2;
-                absences.add(new Absence(id, lease.lastHeardMillis, silent, lease.servedModels));
+            if (lease.leaving ? !lease.donor.paused() : absent) {
+                Absence.Cause cause =
+                        lease.leaving
+                                ? Absence.Cause.STOP
+                                : silenceMillis > timeoutMillis / 2
+                                        ? Absence.Cause.SILENCE
+                                        : Absence.Cause.CRASH;
+                absences.add(new Absence(id, lease.lastHeardMillis, cause, lease.servedModels));
             }
         });
         absences.sort(Comparator.comparing(Absence::workerId));

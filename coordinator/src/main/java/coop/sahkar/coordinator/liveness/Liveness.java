@@ -127,7 +127,8 @@ public final class Liveness {
     public SortedSet<String> modelsInOutage(long maxMillis) {
         return absences(maxMillis).stream()
                 .filter(absence ->
-                        absence.silent() && !standings(pool.state()).isStranger(absence.workerId()))
+                        absence.cause() == Absence.Cause.SILENCE
+                                && !standings(pool.state()).isStranger(absence.workerId()))
                 .flatMap(absence -> absence.modelIds().stream())
                 .collect(Collectors.toCollection(TreeSet::new));
     }

@@ -35,6 +35,7 @@ final class Reservations {
         final int epoch;
         final List<ShardKey> shards;
         final int positions;
+        final boolean flex;
         final long routedAtMillis;
         boolean reported;
         int reportsSinceRelease;
@@ -50,7 +51,14 @@ final class Reservations {
                             .map(stage -> new ShardKey(ticket.modelId(), stage.span()))
                             .toList();
             this.positions = ticket.reservation(ticket.kv().expectedTokens());
+            this.flex = ticket.kv().flex();
             this.routedAtMillis = routedAtMillis;
+        }
+
+        /** Returns the change in load as this many such sessions start; negative if they end. */
+        UnreportedLoad times(int sessions) {
+            long total = (long) sessions * positions;
+            return new UnreportedLoad(sessions, total, flex ? sessions : 0, flex ? total : 0);
         }
     }
 
@@ -75,7 +83,7 @@ final class Reservations {
             released.pollFirstEntry();
         }
         if (reservation.reported) {
-            UnreportedLoad delta = new UnreportedLoad(-1, -reservation.positions);
+            UnreportedLoad delta = reservation.times(-1);
             reservation.shards.forEach(shard -> ended.merge(shard, delta, UnreportedLoad::plus));
         }
     }
@@ -134,7 +142,7 @@ final class Reservations {
         Map<ShardKey, UnreportedLoad> all = new HashMap<>(ended);
         for (Reservation reservation : active.values()) {
             if (!reservation.reported) {
-                UnreportedLoad delta = new UnreportedLoad(1, reservation.positions);
+                UnreportedLoad delta = reservation.times(1);
                 reservation.shards.forEach(shard -> all.merge(shard, delta, UnreportedLoad::plus));
             }
         }

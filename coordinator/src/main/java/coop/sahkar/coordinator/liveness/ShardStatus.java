@@ -28,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param batchTimes its batches' times at a depth of one position; null if not reported
  * @param turns the responses that it has finished as a head
  * @param reasoning what its chat template supports; null unless it is a head that reports this
+ * @param flex its idle-only work
  */
 public record ShardStatus(
         String modelId,
@@ -49,10 +50,20 @@ public record ShardStatus(
         Projector projector,
         @Nullable StageTime batchTimes,
         TurnCounts turns,
-        @Nullable ReasoningSupport reasoning) {
+        @Nullable ReasoningSupport reasoning,
+        Flex flex) {
 
     /** Fewer positions are quickly recomputed. */
     private static final int LONG_CHAT_POSITIONS = 4096;
+
+    /**
+     * The part of the load that is idle-only work.
+     *
+     * @param maxSessions how many sessions the stage can run; 0 if unknown
+     */
+    public record Flex(int sessions, int positions, int maxSessions) {
+        public static final Flex NONE = new Flex(0, 0, 0);
+    }
 
     /** Totals since the shard was loaded; {@code promptTokens} excludes the cached ones. */
     public record TurnCounts(

@@ -125,6 +125,14 @@ public record WorkerPresence(
         return Math.max(0, shard.sessions() + unreported(shard).sessions());
     }
 
+    /** Like {@link #sessions}, without idle-only work. */
+    public int standardSessions(ShardStatus shard) {
+        return Math.max(
+                0,
+                sessions(shard)
+                        - Math.max(0, shard.flex().sessions() + unreported(shard).flexSessions()));
+    }
+
     /** True if the worker is connected, so that its shard list comes from its own reports. */
     public boolean isReporting() {
         return state == State.CONNECTED || state == State.LEAVING;

@@ -191,6 +191,9 @@ final class AccountAdapter {
                 .aliases()
                 .forEach((alias, models) ->
                         entry.addAliases(EntryAdapter.write(alias, String.join(",", models))));
+        if (access.flexPercent() != AccessPolicy.DEFAULT_FLEX_PERCENT) {
+            entry.setFlexPercent(access.flexPercent());
+        }
         if (access.guestMachines() != AccessPolicy.DEFAULT_GUEST_MACHINES) {
             entry.setGuestMachines(access.guestMachines());
         }
@@ -227,6 +230,10 @@ final class AccountAdapter {
         }
         return new AccessPolicy(entry.getAnonymous(), tiers)
                 .withModels(models)
+                .withFlexPercent(
+                        entry.hasFlexPercent()
+                                ? entry.getFlexPercent()
+                                : AccessPolicy.DEFAULT_FLEX_PERCENT)
                 .withMembersInvite(entry.getMembersInvite())
                 .withOpenSignup(entry.getOpenSignup())
                 .withGuests(

@@ -75,17 +75,15 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
                 && problem.kind() == Problem.Kind.MODEL_INCOMPLETE
                 && !model.phase().isIncomplete()) {
             AllowedWorkers allowed = allowed(model, request.servedBy());
-            if (absent.shouldWait(allowed, request.kv().expectedTokens())) {
-                return new RouteResult.NoRoute(problem, RouteOutlook.LOADING);
-            }
-            if (allowed.isPlacedOnlyWithGuests()) {
-                return result;
+            RouteOutlook outlook = absent.outlook(allowed, request.kv().expectedTokens());
+            if (outlook == RouteOutlook.LOADING || allowed.isPlacedOnlyWithGuests()) {
+                return new RouteResult.NoRoute(problem, outlook);
             }
             Availability availability = availability(allowed);
             return switch (availability.state()) {
                 case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
                 case MODEL_STATE_READY -> selector.select(request); // It may have just become so.
-                default -> result;
+                default -> new RouteResult.NoRoute(problem, outlook);
             };
         }
         return result;
@@ -103,8 +101,14 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         }
         Ticket current = query.current();
         AllowedWorkers allowed = allowed(model, current.servedBy());
-        if (absent.shouldWait(allowed, current.kv().expectedTokens())) {
-            return new RouteResult.NoRoute(noRoute.problem(), RouteOutlook.LOADING);
+        RouteOutlook outlook = absent.outlook(allowed, current.kv().expectedTokens());
+        if (outlook == RouteOutlook.LOADING) {
+            return new RouteResult.NoRoute(noRoute.problem(), outlook);
+        }
+        if (outlook == RouteOutlook.RESTARTING
+                && noRoute.outlook() == RouteOutlook.NONE
+                && noRoute.problem().kind() == Problem.Kind.MODEL_INCOMPLETE) {
+            result = new RouteResult.NoRoute(noRoute.problem(), outlook);
         }
         if (allowed.isPlacedOnlyWithGuests()) {
             return result;

@@ -18,6 +18,16 @@ public enum RouteOutlook {
      */
     LOADING,
 
+    /**
+     * A worker has just stopped, and may be restarting. A request waits unless it can go elsewhere.
+     */
+    RESTARTING,
+
     /** No route keeps the session's head, but there is one with a different head. */
-    ANOTHER_HEAD
+    ANOTHER_HEAD;
+
+    /** True if a request should wait for the route in the admission queue. */
+    public boolean isWorthWaiting(boolean hasFallback) {
+        return this == LOADING || (this == RESTARTING && !hasFallback);
+    }
 }

@@ -45,7 +45,7 @@ record RouteRequirements(
     /** Returns the shards in this phase that {@code served_by} allows, capable or not. */
     List<StageOffer> candidates(ShardStatus.Phase phase) {
 
-        return StageOffers.of(state(), model(), holders, phase).stream()
+        return StageOffers.of(state(), model(), holders, phase, kv.flex()).stream()
                 .filter(offer -> allowed.contains(offer.workerId()))
                 .toList();
     }

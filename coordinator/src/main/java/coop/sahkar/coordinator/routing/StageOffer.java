@@ -31,6 +31,9 @@ public record StageOffer(
     /** The worker has not reported its free capacity. */
     static final long UNKNOWN = -1;
 
+    /** The free positions of a shard that takes no session of this kind now, however short. */
+    static final long CLOSED = Integer.MIN_VALUE;
+
     /** Creates an offer of which only a token's time is known. */
     public StageOffer(
             String workerId,

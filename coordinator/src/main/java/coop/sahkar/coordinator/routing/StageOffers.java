@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.UnreportedLoad;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -16,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
+import java.util.function.ToIntFunction;
 
 /** Lists the shards of one model that live workers can offer as route stages. Pure. */
 final class StageOffers {
@@ -29,14 +31,27 @@ final class StageOffers {
 
     private StageOffers() {}
 
-    /**
-     * Returns the shards in one phase. Draining ones accept only sessions that they have cached.
-     */
+    /** Returns the shards in one phase, as a session that is not idle-only sees them. */
     static List<StageOffer> of(
             PoolState state,
             ModelRecord model,
             SortedMap<String, WorkerPresence> presence,
             ShardStatus.Phase phase) {
+        return of(state, model, presence, phase, false);
+    }
+
+    /**
+     * Returns the shards in one phase. Draining ones accept only sessions that they have cached.
+     *
+     * @param flex whether the session is idle-only. Any other preempts such sessions, so it does
+     *     not see their load.
+     */
+    static List<StageOffer> of(
+            PoolState state,
+            ModelRecord model,
+            SortedMap<String, WorkerPresence> presence,
+            ShardStatus.Phase phase,
+            boolean flex) {
         List<StageOffer> offers = new ArrayList<>();
         for (WorkerPresence status : presence.values()) {
             if (!status.isReachable()
@@ -50,7 +65,7 @@ final class StageOffers {
                                 && shard.modelId().equals(model.id())
                                 && shard.span().end() <= model.manifest().blockCount();
                 if (worker != null && usable) {
-                    offers.add(offer(worker, model, status, shard));
+                    offers.add(offer(worker, model, status, shard, flex));
                 }
             }
         }
@@ -69,21 +84,26 @@ final class StageOffers {
     }
 
     private static StageOffer offer(
-            WorkerRecord worker, ModelRecord model, WorkerPresence status, ShardStatus shard) {
+            WorkerRecord worker,
+            ModelRecord model,
+            WorkerPresence status,
+            ShardStatus shard,
+            boolean flex) {
         return new StageOffer(
                 worker.id(),
                 status.endpointOr(worker.endpoint()),
                 shard.span(),
                 time(worker, status, model, shard),
                 shard.kvCells(),
-                freePositions(status, shard),
-                weightedSessions(status, shard),
-                shard.queuedRows());
+                freePositions(status, shard, flex),
+                weightedSessions(status, shard, flex ? status::sessions : status::standardSessions),
+                flex || shard.flex().sessions() == 0 ? shard.queuedRows() : 0);
     }
 
-    private static int weightedSessions(WorkerPresence status, ShardStatus shard) {
-        int own = status.sessions(shard);
-        int all = status.shards().stream().mapToInt(status::sessions).sum();
+    private static int weightedSessions(
+            WorkerPresence status, ShardStatus shard, ToIntFunction<ShardStatus> sessions) {
+        int own = sessions.applyAsInt(shard);
+        int all = status.shards().stream().mapToInt(sessions).sum();
         return own + OTHER_SHARD_WEIGHT * (all - own);
     }
 
@@ -128,11 +148,23 @@ final class StageOffers {
                 prompts.maxRows());
     }
 
-    private static long freePositions(WorkerPresence status, ShardStatus shard) {
+    private static long freePositions(WorkerPresence status, ShardStatus shard, boolean flex) {
+        if (flex && !acceptsFlex(status, shard)) {
+            return StageOffer.CLOSED;
+        }
         if (shard.kvCells() <= 0) {
             return StageOffer.UNKNOWN;
         }
-        long reserved = shard.kvReserved() + status.unreported(shard).positions();
+        UnreportedLoad unreported = status.unreported(shard);
+        long preemptible = flex ? 0 : shard.flex().positions() + unreported.flexPositions();
+        long reserved = shard.kvReserved() + unreported.positions() - preemptible;
         return Math.clamp(shard.kvCells() - reserved, 0, shard.kvCells());
+    }
+
+    /** All shards of a worker share its compute, so each of them must be free of other sessions. */
+    private static boolean acceptsFlex(WorkerPresence status, ShardStatus shard) {
+        int maxSessions = shard.flex().maxSessions();
+        return (maxSessions == 0 || status.sessions(shard) < maxSessions)
+                && status.shards().stream().allMatch(any -> status.standardSessions(any) == 0);
     }
 }

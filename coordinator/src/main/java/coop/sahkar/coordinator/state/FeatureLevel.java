@@ -107,6 +107,9 @@ public final class FeatureLevel {
      */
     public static final int AUTOMATIC_DRAFTS = 26;
 
+    /** Adds the setting for how much idle-only work counts. */
+    public static final int FLEX = 27;
+
     /**
      * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
      * coordinator only takes part in Raft and in changes of membership. Only the replicated state
@@ -115,7 +118,7 @@ public final class FeatureLevel {
     public static final int BASELINE = DONORS;
 
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = AUTOMATIC_DRAFTS;
+    public static final int SUPPORTED = FLEX;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
@@ -132,6 +135,9 @@ public final class FeatureLevel {
 
     /** Returns the level that the pool needs before a policy setting can be changed. */
     public static int requiredForSetting(String name) {
+        if (name.startsWith("flex.")) {
+            return FLEX;
+        }
         if (name.startsWith("guests.") || name.equals("about.terms")) {
             return GUESTS;
         }

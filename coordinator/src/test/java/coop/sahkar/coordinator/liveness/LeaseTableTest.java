@@ -106,11 +106,11 @@ class LeaseTableTest {
         long stream = table.attached("w", 2000);
         table.onRouted(ticket(1, 1, 100), 2000);
         table.onRouted(ticket(2, 1, 50), 2200);
-        assertThat(unreported(2200)).isEqualTo(new UnreportedLoad(2, 150));
+        assertThat(unreported(2200)).isEqualTo(new UnreportedLoad(2, 150, 0, 0));
         table.onReport("w", stream, 1, List.of(serving()), 2000 + Reservations.REPORT_LAG_MILLIS);
         assertThat(unreported(2300))
                 .as("the report may not include the second session")
-                .isEqualTo(new UnreportedLoad(1, 50));
+                .isEqualTo(new UnreportedLoad(1, 50, 0, 0));
         table.onReport("w", stream, 1, List.of(serving()), 3300);
         assertThat(unreported(3300)).isEqualTo(UnreportedLoad.NONE);
     }
@@ -121,12 +121,12 @@ class LeaseTableTest {
         table.onRouted(ticket(1, 1, 100), 2000);
         table.onRouted(ticket(2, 1, 50), 2000);
         table.onReleased(ticket(1, 1, 100));
-        assertThat(unreported(2000)).isEqualTo(new UnreportedLoad(1, 50));
+        assertThat(unreported(2000)).isEqualTo(new UnreportedLoad(1, 50, 0, 0));
         table.onReport("w", stream, 1, List.of(serving()), 3000);
         table.onReleased(ticket(2, 1, 50));
         assertThat(unreported(3000))
                 .as("the report still counts it")
-                .isEqualTo(new UnreportedLoad(-1, -50));
+                .isEqualTo(new UnreportedLoad(-1, -50, 0, 0));
         table.onReport("w", stream, 1, List.of(serving()), 4000);
         assertThat(unreported(4000)).isEqualTo(UnreportedLoad.NONE);
     }
@@ -137,7 +137,7 @@ class LeaseTableTest {
         table.onRouted(ticket(1, 1, 100), 2000);
         table.onRouted(ticket(1, 2, 100), 2100);
         table.onReleased(ticket(1, 1, 100));
-        assertThat(unreported(2100)).isEqualTo(new UnreportedLoad(1, 100));
+        assertThat(unreported(2100)).isEqualTo(new UnreportedLoad(1, 100, 0, 0));
         assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key()))
                 .isEqualTo(100);
         table.onReleased(ticket(1, 2, 100));
@@ -225,7 +225,7 @@ class LeaseTableTest {
         assertThat(unreported(2100)).isEqualTo(UnreportedLoad.NONE);
         table.onRerouted(elsewhere, ticket(1, 3, 100), 2200);
         table.onRerouted(ticket(1, 3, 100), ticket(1, 4, 100), 2200);
-        assertThat(unreported(2200)).as("kept stages").isEqualTo(new UnreportedLoad(1, 100));
+        assertThat(unreported(2200)).as("kept stages").isEqualTo(new UnreportedLoad(1, 100, 0, 0));
     }
 
     private WorkerPresence at(long nowMillis) {
@@ -255,7 +255,8 @@ class LeaseTableTest {
                 s.projector(),
                 null,
                 ShardStatus.TurnCounts.NONE,
-                null);
+                null,
+                ShardStatus.Flex.NONE);
     }
 
     private static ShardStatus serving() {

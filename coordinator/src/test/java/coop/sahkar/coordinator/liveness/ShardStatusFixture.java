@@ -74,6 +74,7 @@ public final class ShardStatusFixture {
                 ShardStatus.Projector.NONE,
                 null,
                 ShardStatus.TurnCounts.NONE,
-                reasoning);
+                reasoning,
+                ShardStatus.Flex.NONE);
     }
 }

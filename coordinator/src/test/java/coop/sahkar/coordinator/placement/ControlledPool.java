@@ -188,7 +188,8 @@ final class ControlledPool {
                     ShardStatus.Projector.NONE,
                     nanos == 0 ? null : new StageTime(nanos, 0, nanos, nanos / 25, 0, 512),
                     turns,
-                    null);
+                    null,
+                    ShardStatus.Flex.NONE);
         }
     }
 

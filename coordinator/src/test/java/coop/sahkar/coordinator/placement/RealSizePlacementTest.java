@@ -278,7 +278,8 @@ class RealSizePlacementTest {
                             ShardStatus.Projector.NONE,
                             null,
                             ShardStatus.TurnCounts.NONE,
-                            null);
+                            null,
+                            ShardStatus.Flex.NONE);
             SortedMap<String, WorkerPresence> presence =
                     new TreeMap<>(
                             Map.of(

@@ -67,7 +67,8 @@ class ShardsInUseTest {
                 ShardStatus.Projector.NONE,
                 null,
                 ShardStatus.TurnCounts.NONE,
-                null);
+                null,
+                ShardStatus.Flex.NONE);
     }
 
     private static ShardStatus serving(Span span, int sessions, int cached) {

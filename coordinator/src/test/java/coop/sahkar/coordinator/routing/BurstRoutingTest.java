@@ -17,6 +17,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -33,6 +34,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -97,17 +99,7 @@ class BurstRoutingTest {
         workers.clear();
         serves("x", whole);
         serves("y", whole);
-        AtomicLong ids = new AtomicLong();
-        RouteSelector selector =
-                new PoolRouteSelector(
-                        this::state,
-                        new Liveness(this::state, table, () -> 1),
-                        new LatencyTable(),
-                        new RecentLosses(),
-                        _ -> "",
-                        ticket -> new SealedTicket(ticket, new byte[0], new byte[0], ""),
-                        () -> new SessionId(1, ids.incrementAndGet()),
-                        PoolClock.of(() -> 1));
+        RouteSelector selector = selector();
         RouteQuery query =
                 RouteQuery.newSession("m", POSITIONS)
                         .withSharedPrefix(List.of(new PreferredStage("x", whole, 80)));
@@ -121,6 +113,41 @@ class BurstRoutingTest {
 
         assertThat(heads).hasSize(SESSIONS).startsWith("x");
         assertThat(Collections.frequency(heads, "y")).isBetween(7, 9);
+    }
+
+    @Test
+    void flexFillsIdleWorkersAndOtherSessionsDoNotSeeIt() {
+        workers.clear();
+        serves("x", new Span(0, 6));
+        RouteSelector selector = selector();
+        RouteQuery chat = RouteQuery.newSession("m", 256).withKv(new KvTerms(250, 1, 0));
+        RouteQuery flex = chat.withKv(new KvTerms(250, 1, 0, true));
+
+        List<Ticket> job =
+                Stream.generate(() -> ticket(selector.select(flex))).limit(4096 / 256).toList();
+        assertThat(selector.select(flex)).isInstanceOf(RouteResult.NoRoute.class);
+        Ticket running = ticket(selector.select(chat));
+        job.forEach(selector::release);
+        assertThat(selector.select(flex)).isInstanceOf(RouteResult.NoRoute.class);
+        selector.release(running);
+        assertThat(ticket(selector.select(flex)).kv().flex()).isTrue();
+    }
+
+    private static Ticket ticket(RouteResult result) {
+        return ((RouteResult.Found) result).route().ticket().ticket();
+    }
+
+    private RouteSelector selector() {
+        AtomicLong ids = new AtomicLong();
+        return new PoolRouteSelector(
+                this::state,
+                new Liveness(this::state, table, () -> 1),
+                new LatencyTable(),
+                new RecentLosses(),
+                _ -> "",
+                ticket -> new SealedTicket(ticket, new byte[0], new byte[0], ""),
+                () -> new SessionId(1, ids.incrementAndGet()),
+                PoolClock.of(() -> 1));
     }
 
     private void serves(String id, Span... spans) {

@@ -151,18 +151,35 @@ class OutageTest {
     }
 
     @Test
-    void onlyLongRequestsWaitForACrashedWorker() {
+    void onlyLongRequestsWaitLongerForACrashedWorker() {
         leases.onStreamClosed("a", stream, 500);
         now = 60_000;
         assertWaits(LONG, true);
         assertWaits(SHORT, false);
     }
 
+    @ParameterizedTest
+    @CsvSource({"false", "true"})
+    void everyRequestWaitsAsLongAsARestartTakes(boolean announced) {
+        if (announced) {
+            leases.onLeaving("a", stream);
+            leases.onReport("a", stream, 1, List.of(), 0);
+        }
+        leases.onStreamClosed("a", stream, 500);
+
+        now = AbsentWorkers.RESTART_MILLIS - 1;
+        assertOutlook(SHORT, RouteOutlook.RESTARTING);
+        now++;
+        assertWaits(SHORT, false);
+        assertWaits(LONG, !announced);
+    }
+
     @Test
-    void aWorkerThatLeftIsNotAwaited() {
+    void aPausedWorkerIsNotAwaited() {
+        leases.updateDonor("a", stream, donor -> donor.withPause(true, 0, false));
         leases.onLeaving("a", stream);
         leases.onStreamClosed("a", stream, 500);
-        now = 60_000;
+
         assertWaits(LONG, false);
     }
 
@@ -189,8 +206,12 @@ class OutageTest {
                 .isEqualTo(NO_ROUTE);
     }
 
-    /** Checks a new turn and a running response. */
     private void assertWaits(int tokens, boolean waits) {
+        assertOutlook(tokens, waits ? RouteOutlook.LOADING : RouteOutlook.NONE);
+    }
+
+    /** Checks a new turn and a running response. */
+    private void assertOutlook(int tokens, RouteOutlook outlook) {
         KvTerms kv = new KvTerms(tokens, 1, 0);
         List<RouteStage> stages = List.of(new RouteStage("a", "a.test:4000", SPAN));
         Ticket ticket =
@@ -203,6 +224,6 @@ class OutageTest {
                                 routes.select(RouteQuery.newSession("m", LONG).withKv(kv)),
                                 routes.repair(repair)))
                 .extracting(result -> ((RouteResult.NoRoute) result).outlook())
-                .containsOnly(waits ? RouteOutlook.LOADING : RouteOutlook.NONE);
+                .containsOnly(outlook);
     }
 }

@@ -224,7 +224,8 @@ class PoolRouteRepairerTest {
                         projector,
                         null,
                         ShardStatus.TurnCounts.NONE,
-                        null);
+                        null,
+                        ShardStatus.Flex.NONE);
         leases.onReport(id, attachment, 1, List.of(shard), NOW);
     }
 

@@ -388,6 +388,7 @@ public final class StageCore {
     /** Starts a generation on this head, or reports to its sink why it cannot. */
     void start(GenerationStart requested) {
         Ticket ticket = requested.ticket().ticket();
+        preemptFlexFor(ticket);
         StageSession existing = table.findIncludingCached(ticket.session());
         GenerationStart start = GenerationManager.resumeIfSameTurn(requested, existing);
         Problem problem = generations.validate(start, shape);
@@ -563,6 +564,7 @@ public final class StageCore {
 
     private void onOpen(Open open) {
         Ticket ticket = open.ticket().ticket();
+        preemptFlexFor(ticket);
         StageSession existing = table.findIncludingCached(ticket.session());
         if (existing != null
                 && ticket.epoch() == existing.epoch()
@@ -823,6 +825,13 @@ public final class StageCore {
         }
     }
 
+    /** Clears the stage of idle-only work, for a session of the other kind. */
+    private void preemptFlexFor(Ticket ticket) {
+        if (!ticket.kv().flex()) {
+            table.flexSessions().forEach(this::preempt);
+        }
+    }
+
     /**
      * Caches a session and hands it back to its gateway, which resumes it when there is room. It
      * reserves nothing in any stage meanwhile, so stages cannot deadlock.
@@ -955,6 +964,9 @@ public final class StageCore {
     // Handovers
 
     private void onHandover(HandoverMessage message, long arrivedNanos) {
+        if (message instanceof StandbyOpen) {
+            preemptFlexFor(message.ticket().ticket());
+        }
         StageSession session = table.findIncludingCached(message.ticket().ticket().session());
         long now = nanoClock.getAsLong();
         switch (message) {

@@ -57,6 +57,11 @@ class PreemptionFuzzTest {
                             new KvTerms(1, running, 0));
         }
 
+        Response flex() {
+            ticket = Routes.withKv(ticket, new KvTerms(1, 1, 0, true));
+            return this;
+        }
+
         Response start() {
             int[] committed = tokens.stream().mapToInt(Integer::intValue).toArray();
             GenerationStart start = Routes.start(ticket, seed, prompt, committed, MAX_TOKENS, sink);
@@ -128,6 +133,30 @@ class PreemptionFuzzTest {
     }
 
     @Test
+    void anyOtherSessionPausesFlexWhichResumesFromItsCache() {
+        List<RouteStage> route = Routes.even(3);
+        RingSimulation ring = new RingSimulation(1).with(route, 4_000, 8);
+        SpareRouting routing = new SpareRouting(ring, new Random(1));
+        Response job = new Response(ring, route, 2, 60, 300, 1).flex().start();
+        while (job.sink.tokens.isEmpty()) {
+            assertThat(ring.step()).isTrue();
+        }
+        assertThat(ring.worker("w1").stats().flex().sessions()).isOne();
+
+        Response chat = new Response(ring, route, 4, 60, 300, 1).start();
+        assertThat(job.sink.problem).isNotNull();
+        job.resumeIfPaused(routing);
+        assertThat(job.sink.problem).as("refused while the chat runs").isNotNull();
+        ring.settle();
+        chat.assertComplete();
+        job.resumeIfPaused(routing);
+        ring.settle();
+
+        job.assertComplete();
+        assertThat(ring.worker("w2").stats().rowsReused()).isGreaterThanOrEqualTo(60);
+    }
+
+    @Test
     void theAccountThatUsesTheMostIsPausedAndResumesFromItsCache() {
         List<RouteStage> route = Routes.even(3);
         RingSimulation ring =
@@ -184,7 +213,7 @@ class PreemptionFuzzTest {
                             256,
                             1 + random.nextInt(3));
             response.cacheMillis = random.nextInt(4) == 0 ? 0 : CACHE_MILLIS;
-            responses.add(response.start());
+            responses.add((seed % 3 == 2 && i % 2 == 0 ? response.flex() : response).start());
         }
         int victim = random.nextInt(route.size());
         int killTick = victim == 0 ? -1 : random.nextInt(10);

@@ -293,7 +293,7 @@ public final class Gateway implements AutoCloseable {
         // With the global registry, a second gateway in this process would trigger a warning.
         builder.meterRegistry(new SimpleMeterRegistry());
         configureLimits(builder, pool.time());
-        RateLimiter rateLimiter = new RateLimiter(pool);
+        RateLimiter rateLimiter = new RateLimiter(pool, runner.concurrency());
         Requesters requesters = new Requesters(pool, options, visibility);
         ChatImages images = new ChatImages(runner);
         CompletionDispatcher dispatcher =

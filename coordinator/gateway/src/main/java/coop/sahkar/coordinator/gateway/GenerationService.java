@@ -155,7 +155,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         ServiceRequestContext context = ServiceRequestContext.current();
         try {
             return new ApiKeyAuthenticator.Result.Accepted(
-                    ServedByReader.applyToGrpc(context, request));
+                    ServedByReader.applyToGrpc(context, request).withFlex(request.getFlex()));
         } catch (InvalidRequestException invalid) {
             return new ApiKeyAuthenticator.Result.Refused(invalid.problem());
         }
@@ -197,7 +197,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                                 });
         var _ =
                 rateLimiter
-                        .acquire(caller, dispatcher.demand(sent, List.of(), 1, caller))
+                        .acquire(caller, dispatcher.demand(sent, List.of(), 1, caller), true)
                         .thenCompose(decision -> decision.proceed(steps))
                         .exceptionally(thrown -> {
                             listener.refuse(problem(thrown));

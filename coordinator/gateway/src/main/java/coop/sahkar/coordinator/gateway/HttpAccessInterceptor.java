@@ -159,6 +159,13 @@ record HttpAccessInterceptor(Requesters requesters, Forwarder forwarder)
         if (context.path().startsWith("/api/")) {
             return OllamaModels.unsupported();
         }
+        if (context.path().matches("/v1/(messages/)?(batches|files)(/.*)?")) {
+            return ApiDialect.of(context.path())
+                    .httpError(
+                            404,
+                            "A pool stores no prompts, so it has no batches or files; run 'sahkar batch FILE' on your own computer, which takes OpenAI's batch format.",
+                            "unknown_path");
+        }
         return BrowserPages.repairInvitation(context)
                 .orElseGet(() ->
                         ApiDialect.of(context.path())

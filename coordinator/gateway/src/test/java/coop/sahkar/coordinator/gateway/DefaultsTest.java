@@ -34,7 +34,7 @@ class DefaultsTest {
                 "\"max_completion_tokens\":32000    | max_tokens",
                 "\"reasoning_effort\":\"high\"      | reasoning_effort",
                 "\"verbosity\":\"low\",\"store\":true | verbosity, store",
-                "\"service_tier\":\"flex\"          | service_tier",
+                "\"service_tier\":\"priority\"      | service_tier",
                 "\"tools\":[{\"type\":\"custom\",\"custom\":{\"name\":\"apply_patch\"}}] | tools",
                 "\"max_tokens\":-1                  | ''",
                 "\"max_tokens\":null,\"seed\":null  | ''",

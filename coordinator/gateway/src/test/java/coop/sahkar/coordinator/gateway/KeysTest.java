@@ -162,13 +162,13 @@ class KeysTest {
         assertThat(remaining).isBetween(900, 989);
         assertThat(chat(key, ",\"stream\":true").header("x-ratelimit-remaining-requests"))
                 .isEqualTo("0");
-        Caller.Reply refused = chat(key, "");
+        Caller.Reply refused = chat(key, ",\"stream\":true");
         assertThat(refused.status()).isEqualTo(429);
         assertThat(refused.json().get("error").get("code").stringValue())
                 .isEqualTo("rate_limit_exceeded");
         int seconds = Integer.parseInt(refused.header("retry-after"));
         fixture.jump((seconds - 2) * 1_000L);
-        assertThat(chat(key, "").status()).isEqualTo(429);
+        assertThat(chat(key, ",\"stream\":true").status()).isEqualTo(429);
         fixture.jump(2_000L);
         assertThat(chat(key, "").status()).isEqualTo(200);
         assertThat(chat("none", "").header("x-ratelimit-limit-requests")).isEmpty();

@@ -173,7 +173,11 @@ public final class WorkerAdapter {
                         shard.getTurnCachedTokens(),
                         shard.getTurnPromptTokens(),
                         shard.getTurnResponseTokens()),
-                ReasoningSupport.named(shard.getReasoning()).orElse(null));
+                ReasoningSupport.named(shard.getReasoning()).orElse(null),
+                new ShardStatus.Flex(
+                        saturate(shard.getFlexSessions()),
+                        saturate(shard.getFlexReserved()),
+                        saturate(shard.getMaxSessions())));
     }
 
     /** Until it has measured both kinds of batches, a worker repeats one kind's terms. */

@@ -72,7 +72,10 @@ public final class Admission {
     /** Builds the error with which a session is preempted; its gateway resumes it later. */
     public Problem preemption(StageSession session) {
         return table.overloaded(
-                "The KV cache of worker %s is full.".formatted(session.self().workerId()));
+                (session.ticket().kv().flex()
+                                ? "Worker %s is not idle."
+                                : "The KV cache of worker %s is full.")
+                        .formatted(session.self().workerId()));
     }
 
     private @Nullable Problem checkSpan(Open open) {

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * One stage's prefix cache: sessions whose KV data is kept for a chat's next turn, a retry or the
  * end of a preemption. Bounded in count, memory and time. The session that is evicted is the
- * cheapest to lose: short, long unused, or one of many of its account.
+ * cheapest to lose: idle-only, short, long unused, or one of many of its account.
  */
 public final class PrefixCache {
     /** Maximum cached sessions per stage. */
@@ -101,7 +101,10 @@ public final class PrefixCache {
         long ageNanos =
                 sessions.lastEntry().getValue().lastActiveNanos() - session.lastActiveNanos();
         double accountSessions = 1.0 + Math.max(0, session.ticket().kv().cachedSessions());
-        return session.held() / accountSessions / (HALF_VALUE_NANOS + Math.max(0, ageNanos));
+        double value =
+                session.held() / accountSessions / (HALF_VALUE_NANOS + Math.max(0, ageNanos));
+        // Negative values keep the order among flex sessions, and put them before all others.
+        return session.ticket().kv().flex() ? -1 / value : value;
     }
 
     private Stream<StageSession> resident() {

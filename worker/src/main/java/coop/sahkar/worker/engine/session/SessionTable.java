@@ -60,6 +60,7 @@ public final class SessionTable {
         this.limits = limits;
         this.logBudget = new LogBudget(logs);
         this.meter = meter;
+        publishUsage();
     }
 
     /**
@@ -120,6 +121,9 @@ public final class SessionTable {
                     "The session needs %d tokens of KV cache; worker %s has %d in total."
                             .formatted(ticket.maxPositions(), worker, shape.kvCells()));
         }
+        if (mustStayPaused(ticket)) {
+            return overloaded("Worker %s is not idle.".formatted(worker));
+        }
         if (ticket.reservation(tokens) > free) {
             return overloaded(
                     "Worker %s has %d tokens of KV cache free and the session needs %d."
@@ -130,6 +134,16 @@ public final class SessionTable {
                     "Worker %s is at its limit of %d sessions.".formatted(worker, sessions.size()));
         }
         return null;
+    }
+
+    /** Flex sessions run only while no other kind does. */
+    private boolean mustStayPaused(Ticket ticket) {
+        return ticket.kv().flex() && flexSessions().size() < sessions.size();
+    }
+
+    /** Returns a snapshot of the running sessions that are idle-only work. */
+    public List<StageSession> flexSessions() {
+        return sessions.values().stream().filter(session -> session.ticket().kv().flex()).toList();
     }
 
     /** Opens a session that has passed {@link #checkCapacity}. */
@@ -377,7 +391,8 @@ public final class SessionTable {
                         ? Math.min(session.reservedCells(), ticket.maxPositions())
                         : ticket.reservation(open.knownTokens());
         if (cells - session.reservedCells() > shape.kvCells() - reserved
-                || (wasCached && sessions.size() >= shape.maxSequences())) {
+                || (wasCached
+                        && (sessions.size() >= shape.maxSequences() || mustStayPaused(ticket)))) {
             return false;
         }
         if (wasCached) {
@@ -561,6 +576,12 @@ public final class SessionTable {
         meter.cachedBytes.set(prefixCache.memoryBytes());
         meter.kvReserved.set(reserved);
         meter.sessions.set(sessions.size());
+        List<StageSession> flex = flexSessions();
+        meter.flex =
+                new StageStats.Flex(
+                        flex.size(),
+                        flex.stream().mapToInt(StageSession::reservedCells).sum(),
+                        shape.maxSequences());
     }
 
     Problem overloaded(String message) {

@@ -61,6 +61,7 @@ public final class StageMetrics {
     public final AtomicInteger awaitedSessions = new AtomicInteger();
 
     final AtomicInteger kvReserved = new AtomicInteger();
+    volatile StageStats.Flex flex = new StageStats.Flex(0, 0, 0);
     final AtomicInteger cachedSessions = new AtomicInteger();
     final AtomicInteger cachedCells = new AtomicInteger();
     final AtomicLong cachedBytes = new AtomicLong();
@@ -295,7 +296,8 @@ public final class StageMetrics {
                 draftsAccepted.get(),
                 preemptions.get(),
                 times,
-                turns);
+                turns,
+                flex);
     }
 
     private void recordDecode(long nowNanos, long nanos) {

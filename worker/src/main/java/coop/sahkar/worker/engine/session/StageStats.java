@@ -40,6 +40,7 @@ import org.jspecify.annotations.Nullable;
  * @param preemptions sessions that were paused because the KV cache was full
  * @param times what batches cost; null before the first, and for an encoder
  * @param turns the responses that this head has finished
+ * @param flex its idle-only work
  */
 public record StageStats(
         int kvCells,
@@ -73,7 +74,10 @@ public record StageStats(
         long draftsAccepted,
         long preemptions,
         @Nullable StageTimes times,
-        Turns turns) {
+        Turns turns,
+        Flex flex) {
+    /** The flex sessions, the KV cells that they reserve, and how many the stage can run. */
+    public record Flex(int sessions, int cells, int maxSessions) {}
 
     /** The totals of finished responses; {@code promptTokens} excludes the cached ones. */
     public record Turns(

@@ -2,11 +2,7 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
-import com.linecorp.armeria.common.HttpResponseWriter;
-import com.linecorp.armeria.common.MediaType;
-import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
-import com.linecorp.armeria.common.stream.ClosedStreamException;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
@@ -20,24 +16,14 @@ import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A non-streaming completion. Buffers its choices, up to a size limit, and responds when all have
  * finished. A failure of one choice ends all of them.
- *
- * <p>Clients and proxies close idle connections. So after {@link
- * GatewayLimits#BUFFERED_HEADERS_MILLIS} the response starts with status 200, and whitespace, which
- * JSON parsers skip, precedes the body. A later error cannot change the status, so a request that
- * is neither queued nor running, and so is about to fail, sends nothing. SDKs would return a
- * complete body as a result, so a late error is written without its last byte and then aborted.
  */
 final class BufferedCompletion {
-    private final CompletableFuture<HttpResponse> result = new CompletableFuture<>();
-    private final HttpResponse response = HttpResponse.of(result);
-    private final Time time;
-    private final int pingMillis;
+    private final KeepAliveResponse reply;
     private final CompletionHeaders headers;
     private final RunGroup runs = new RunGroup();
 
@@ -48,21 +34,15 @@ final class BufferedCompletion {
     private long sizeBytes;
     private int openChoices;
     private boolean done;
-    private long nextPingMillis;
-
-    /** The body of a response that has started before it was complete. */
-    private @Nullable HttpResponseWriter earlyBody;
 
     BufferedCompletion(
             ApiFormat format, GatewayTimeouts timeouts, CompletionHeaders headers, Time time) {
-        this.time = time;
-        this.pingMillis = timeouts.pingMillis();
-        this.nextPingMillis =
-                time.monotonicMillis() + time.stretch(GatewayLimits.BUFFERED_HEADERS_MILLIS);
+        this.reply = new KeepAliveResponse(time, timeouts.pingMillis());
         this.format = format;
         this.headers = headers;
         var _ =
-                response.whenComplete()
+                reply.response()
+                        .whenComplete()
                         .exceptionally(_ -> {
                             cancelAll();
                             return null;
@@ -74,7 +54,7 @@ final class BufferedCompletion {
     }
 
     HttpResponse response() {
-        return response;
+        return reply.response();
     }
 
     /** Adds the listener of the next choice. All must be added before the first run starts. */
@@ -125,9 +105,7 @@ final class BufferedCompletion {
 
         @Override
         public void onWaiting(long millis, String reason) {
-            if (isPingDue() && (started || isQueued())) {
-                ping();
-            }
+            reply.pingIfDue(() -> started || isQueued(), BufferedCompletion.this::addHeaders);
         }
 
         ApiFormat.Choice toChoice() {
@@ -164,53 +142,18 @@ final class BufferedCompletion {
         return sizeBytes <= GatewayLimits.MAX_RESPONSE_BYTES;
     }
 
-    private synchronized boolean isPingDue() {
-        return time.monotonicMillis() - nextPingMillis >= 0;
-    }
-
-    private synchronized void ping() {
-        if (done) {
-            return;
-        }
-        nextPingMillis = time.monotonicMillis() + pingMillis;
-        if (earlyBody == null) {
-            earlyBody = HttpResponse.streaming();
-            earlyBody.write(successHeaders().set("x-accel-buffering", "no").build());
-            result.complete(earlyBody);
-        }
-        var _ = earlyBody.tryWrite(HttpData.ofUtf8("\n"));
-    }
-
-    private ResponseHeadersBuilder successHeaders() {
-        ResponseHeadersBuilder builder =
-                ResponseHeaders.builder(200).contentType(MediaType.JSON_UTF_8);
+    private synchronized void addHeaders(ResponseHeadersBuilder builder) {
         headers.addTo(builder);
-        return builder;
     }
 
     private void fail(Problem problem) {
         synchronized (this) {
             if (!done) {
                 done = true;
-                HttpResponse error = format.errorResponse(problem);
-                HttpResponseWriter body = earlyBody;
-                if (body == null) {
-                    result.complete(error);
-                } else {
-                    var _ = error.aggregate().thenAccept(whole -> abort(body, whole.content()));
-                }
+                reply.complete(format.errorResponse(problem));
             }
         }
         cancelAll();
-    }
-
-    /**
-     * The JSON stays unclosed, because some parsers stop reading at its end, and some proxies
-     * complete an aborted response.
-     */
-    private static void abort(HttpResponseWriter body, HttpData error) {
-        var _ = body.tryWrite(HttpData.wrap(error.array(), 0, error.length() - 1));
-        body.close(ClosedStreamException.get());
     }
 
     private synchronized void finish(Finished finished) {
@@ -222,13 +165,9 @@ final class BufferedCompletion {
         HttpData json =
                 format.responseBody(choices.stream().map(ChoiceListener::toChoice).toList(), total);
         done = true;
-        if (earlyBody == null) {
-            ResponseHeadersBuilder builder = successHeaders();
-            headers.addFinal(builder, finished);
-            result.complete(HttpResponse.of(builder.build(), json));
-        } else {
-            var _ = earlyBody.tryWrite(json);
-            earlyBody.close();
-        }
+        ResponseHeadersBuilder builder = KeepAliveResponse.successHeaders();
+        headers.addTo(builder);
+        headers.addFinal(builder, finished);
+        reply.complete(HttpResponse.of(builder.build(), json));
     }
 }

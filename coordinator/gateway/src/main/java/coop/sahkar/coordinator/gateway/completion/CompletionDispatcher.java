@@ -146,7 +146,7 @@ public final class CompletionDispatcher {
         Caller caller = Callers.of(context);
         OpenAiRequest sent = call.request();
         return admit(
-                rateLimiter.acquire(caller, demand(sent, caller)),
+                rateLimiter.acquire(caller, demand(sent, caller), sent.stream()),
                 ApiDialect.of(context.path())::errorResponse,
                 permit ->
                         aliases.select(sent, caller, call.defaults())
@@ -178,11 +178,29 @@ public final class CompletionDispatcher {
             Function<Problem, HttpResponse> formatError,
             Function<Permit, CompletableFuture<HttpResponse>> steps) {
         return HttpResponse.of(
-                admission.thenCompose(decision ->
-                        decision.proceed(steps)
-                                .exceptionally(thrown ->
-                                        formatError.apply(InvalidRequestException.unwrap(thrown)))
-                                .thenApply(decision.headers()::applyTo)));
+                admission
+                        .thenCompose(decision ->
+                                decision instanceof RateLimiter.Decision.Queued queued
+                                        ? completedFuture(await(queued, formatError, steps))
+                                        : decision.proceed(steps)
+                                                .exceptionally(thrown ->
+                                                        formatError.apply(
+                                                                InvalidRequestException.unwrap(
+                                                                        thrown)))
+                                                .thenApply(decision::withHeaders))
+                        .exceptionally(thrown ->
+                                formatError.apply(InvalidRequestException.unwrap(thrown))));
+    }
+
+    /** A request leaves its account's queue when its client disconnects. */
+    private HttpResponse await(
+            RateLimiter.Decision.Queued queued,
+            Function<Problem, HttpResponse> formatError,
+            Function<Permit, CompletableFuture<HttpResponse>> steps) {
+        HttpResponse response =
+                KeepAliveResponse.of(admit(queued.later(), formatError, steps), runner);
+        var _ = response.whenComplete().whenComplete((_, _) -> queued.leave().run());
+        return response;
     }
 
     private RateLimiter.Demand demand(OpenAiRequest request, Caller caller) {
@@ -346,7 +364,7 @@ public final class CompletionDispatcher {
                                             choice, metrics.measured(choiceRequest, listener))));
         }
         int tierLimit = caller.tier().concurrentSessions();
-        runs.start(tierLimit == 0 ? request.choices() : tierLimit);
+        runs.start(tierLimit == 0 || caller.hasFlexLimits() ? request.choices() : tierLimit);
     }
 
     /**
@@ -394,7 +412,8 @@ public final class CompletionDispatcher {
                                                             permit::settleTokens)
                                                     .start();
                                         }));
-        return withServedBy(caller, withModelHeaders(texts.getFirst(), response));
+        return withServedBy(
+                caller, withModelHeaders(texts.getFirst(), KeepAliveResponse.of(response, runner)));
     }
 
     private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {

@@ -35,6 +35,9 @@ public final class Permit {
     private final AccessControl accessControl;
     private final QuotaRequest quota;
 
+    /** The share of its tokens that counts against the limits. */
+    private final int percent;
+
     /** The estimated tokens of the input as it was sent. */
     private final long inputTokens;
 
@@ -69,14 +72,30 @@ public final class Permit {
     /**
      * Creates a permit.
      *
-     * @param quota the reservation
+     * @param quota what the request is expected to use
      * @param inputTokens the estimated tokens of the input, before any truncation
      */
-    Permit(AccessControl accessControl, QuotaRequest quota, long inputTokens) {
+    Permit(AccessControl accessControl, QuotaRequest quota, long inputTokens, int percent) {
         this.accessControl = accessControl;
-        this.quota = quota;
+        this.percent = percent;
+        this.quota =
+                new QuotaRequest(
+                        quota.id(),
+                        quota.account(),
+                        quota.sessions(),
+                        weigh(quota.tokens()),
+                        quota.workload());
         this.reservedTokens = quota.tokens();
         this.inputTokens = inputTokens;
+    }
+
+    /** The reservation to acquire. */
+    QuotaRequest quota() {
+        return quota;
+    }
+
+    private long weigh(long tokens) {
+        return Math.ceilDiv(tokens * percent, 100);
     }
 
     /**
@@ -157,7 +176,8 @@ public final class Permit {
     }
 
     private void settle(boolean billable, long tokens) {
-        Settlement settlement = new Settlement(quota.id(), quota.account(), billable, tokens);
+        Settlement settlement =
+                new Settlement(quota.id(), quota.account(), billable, weigh(tokens));
         var _ = extension.thenRun(() -> accessControl.allowances().settle(settlement));
     }
 
@@ -197,19 +217,19 @@ public final class Permit {
 
     /** Raises the reservation as far as the daily limits allow, and returns its new size. */
     private CompletableFuture<Long> extendTo(long tokens) {
-        QuotaRequest larger = quota.extendedTo(tokens);
+        QuotaRequest larger = quota.extendedTo(weigh(tokens));
         CompletableFuture<Long> result =
                 accessControl
                         .allowances()
                         .acquire(larger)
-                        .thenApply(decision -> onExtended(larger, decision));
+                        .thenApply(decision -> onExtended(tokens, decision));
         extension = result;
         return result;
     }
 
-    private synchronized long onExtended(QuotaRequest larger, LimitDecision decision) {
+    private synchronized long onExtended(long tokens, LimitDecision decision) {
         if (decision instanceof LimitDecision.Granted granted) {
-            reservedTokens = larger.tokens() - granted.deniedTokens();
+            reservedTokens = tokens - granted.deniedTokens() * 100 / Math.max(1, percent);
         }
         return reservedTokens;
     }

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.completion;
 import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.limits.Budget;
-import coop.sahkar.coordinator.limits.Limit;
 import coop.sahkar.coordinator.limits.LimitDecision;
 import java.util.List;
 
@@ -45,9 +44,7 @@ public record RateLimitHeaders(LimitDecision verdict) {
     private void addTo(HttpHeadersBuilder headers) {
         add(headers, REQUESTS, verdict.requests());
         add(headers, TOKENS, verdict.tokens());
-        if (verdict instanceof LimitDecision.Refused refused
-                && (refused.limit() == Limit.TOKENS_PER_DAY
-                        || refused.limit() == Limit.GUEST_TOKENS_PER_DAY)) {
+        if (verdict instanceof LimitDecision.Refused refused && refused.limit().isDaily()) {
             headers.set(SHOULD_RETRY, "false");
         }
     }

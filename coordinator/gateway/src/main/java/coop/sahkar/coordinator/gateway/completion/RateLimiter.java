@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.Caller;
@@ -25,18 +26,28 @@ import java.util.function.Function;
 /**
  * Reserves a request's estimated usage against its account's rate limits before any work starts.
  * The tier's concurrency limit applies later, to each generation ({@link ConcurrencyLimiter}).
+ *
+ * <p>An account's request without streaming waits for a limit per minute. A stream is refused,
+ * because a user is watching it, and so is a caller without a key, who may be a whole network.
  */
 public final class RateLimiter {
     private static final int ID_BYTES = 16;
 
     private final GatewayPool pool;
     private final AccessControl accessControl;
+    private final ConcurrencyLimiter queues;
     private final SecureRandom random = new SecureRandom();
 
     /** Whether a request may proceed. */
     public sealed interface Decision {
-        /** Returns the headers that report the remaining limits. */
-        RateLimitHeaders headers();
+        /** Adds the headers that report the remaining limits, if they are known. */
+        default HttpResponse withHeaders(HttpResponse response) {
+            return switch (this) {
+                case Granted(var _, var headers) -> headers.applyTo(response);
+                case Rejected(var _, var headers) -> headers.applyTo(response);
+                case Queued _ -> response;
+            };
+        }
 
         /**
          * Runs the request's remaining steps if it may proceed. The result fails with an {@link
@@ -47,6 +58,8 @@ public final class RateLimiter {
                 case Rejected(Problem problem, var _) ->
                         CompletableFuture.failedFuture(
                                 new CompletionException(new InvalidRequestException(problem)));
+                case Queued(var later, var _) ->
+                        later.thenCompose(decision -> decision.proceed(steps));
                 case Granted(Permit permit, var _) ->
                         CompletableFuture.completedFuture(permit)
                                 .thenCompose(steps)
@@ -66,11 +79,19 @@ public final class RateLimiter {
         /** The request may proceed; the permit counts its usage. */
         record Granted(Permit permit, RateLimitHeaders headers) implements Decision {}
 
+        /**
+         * The request waits in its account's queue.
+         *
+         * @param leave takes it out of the queue
+         */
+        record Queued(CompletableFuture<Decision> later, Runnable leave) implements Decision {}
+
         /** The request exceeds a limit. */
         record Rejected(Problem problem, RateLimitHeaders headers) implements Decision {}
     }
 
-    public RateLimiter(GatewayPool pool) {
+    public RateLimiter(GatewayPool pool, ConcurrencyLimiter queues) {
+        this.queues = queues;
         this.pool = pool;
         this.accessControl = pool.accessControl();
     }
@@ -97,13 +118,13 @@ public final class RateLimiter {
     }
 
     /** Acquires a permit for completions. Call {@link #begin} once the request is prepared. */
-    public CompletableFuture<Decision> acquire(Caller caller, Demand demand) {
+    public CompletableFuture<Decision> acquire(Caller caller, Demand demand, boolean streams) {
+        QuotaRequest quota =
+                quota(caller, Workload.BATCH, demand.choices(), estimateTokens(caller, demand));
         return acquire(
                 caller,
-                Workload.BATCH,
-                demand.choices(),
-                estimateTokens(caller, demand),
-                demand.inputTokens());
+                new Permit(accessControl, quota, demand.inputTokens(), percent(caller)),
+                !streams);
     }
 
     /** Tells a permit what its request has become, and reserves what that needs in addition. */
@@ -121,7 +142,7 @@ public final class RateLimiter {
                         sumOfPrompts(List.of(request), demand.contextLength()),
                         resumed ? 1 : demand.cachedShare())
                 + sumOfPrompts(demand.others(), demand.contextLength())
-                + estimateCompletionTokens(caller.tier(), request) * demand.choices();
+                + estimateCompletionTokens(caller, request) * demand.choices();
     }
 
     /** Each prompt counts with at most {@code maxTokens}, unless that is 0. */
@@ -142,13 +163,14 @@ public final class RateLimiter {
 
     /**
      * Coding agents send a {@code max_tokens} far above what they use, so at most the pool's
-     * default, or one time slice, is reserved. A tier without a concurrency limit reserves all of
-     * it, because nothing else bounds how far its requests can together exceed a token limit.
+     * default, or one time slice, is reserved. A request without a concurrency limit reserves all
+     * of it, because nothing else bounds how far its requests can together exceed a token limit.
      *
      * <p>A response without a limit reserves its tokens as it goes, so it may start with the last
      * of the day's. The per-minute limit is checked only now, so it gets an estimate.
      */
-    private long estimateCompletionTokens(Tier tier, GenerateRequest request) {
+    private long estimateCompletionTokens(Caller caller, GenerateRequest request) {
+        Tier tier = caller.tier();
         if (isUnlimited(request)) {
             return tier.tokensPerMinute() == 0 ? 1 : Permit.EXTENSION_TOKENS;
         }
@@ -158,28 +180,35 @@ public final class RateLimiter {
                         : GatewayLimits.TIME_SLICE_TOKENS;
         int maxTokens = RequestRules.withDefaultMaxTokens(request, defaultTokens).getMaxTokens();
         int tokens =
-                tier.concurrentSessions() == 0 ? maxTokens : Math.min(maxTokens, defaultTokens);
+                tier.concurrentSessions() == 0 || caller.hasFlexLimits()
+                        ? maxTokens
+                        : Math.min(maxTokens, defaultTokens);
         return tier.contextTokens() == 0 ? tokens : Math.min(tokens, tier.contextTokens());
     }
 
     /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
     CompletableFuture<Decision> acquireForInputs(
             Caller caller, List<GenerateRequest> texts, int contextLength) {
+        QuotaRequest quota =
+                quota(caller, Workload.EMBEDDING, texts.size(), sumOfPrompts(texts, contextLength));
         return acquire(
                 caller,
-                Workload.EMBEDDING,
-                texts.size(),
-                sumOfPrompts(texts, contextLength),
-                sumOfPrompts(texts, 0));
+                new Permit(accessControl, quota, sumOfPrompts(texts, 0), percent(caller)),
+                true);
     }
 
     /** Acquires a permit for a request that only tokenizes; see {@link Permit#settleTokenized}. */
     public CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
-        return acquire(caller, Workload.BATCH, 0, 0, 0);
+        QuotaRequest quota = quota(caller.withFlex(false), Workload.BATCH, 0, 0);
+        return acquire(caller, new Permit(accessControl, quota, 0, 100), true);
     }
 
-    private CompletableFuture<Decision> acquire(
-            Caller caller, Workload workload, int choices, long tokens, long inputTokens) {
+    /** How much of a request's tokens counts against the limits. */
+    private int percent(Caller caller) {
+        return caller.hasFlexLimits() ? pool.access().flexPercent() : 100;
+    }
+
+    private QuotaRequest quota(Caller caller, Workload workload, int choices, long tokens) {
         // A tier with a concurrency limit counts its sessions by their slots.
         int sessions =
                 caller.tier().concurrentSessions() == 0
@@ -188,12 +217,41 @@ public final class RateLimiter {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
-        QuotaRequest quota = new QuotaRequest(id, caller.account(), sessions, tokens, workload);
-        Permit permit = new Permit(accessControl, quota, inputTokens);
+        return new QuotaRequest(
+                id,
+                caller.account(),
+                sessions,
+                tokens,
+                caller.hasFlexLimits() ? Workload.FLEX : workload);
+    }
+
+    private CompletableFuture<Decision> acquire(Caller caller, Permit permit, boolean mayWait) {
+        boolean waits =
+                mayWait
+                        && caller.authenticated()
+                        && permit.quota().workload() != Workload.FLEX
+                        && pool.maxWaitingGenerations() > 0;
+        if (waits && queues.isAwaitingQuota(caller.account())) {
+            return CompletableFuture.completedFuture(enqueue(caller, permit));
+        }
         return accessControl
                 .allowances()
-                .acquire(quota)
-                .thenApply(verdict -> toDecision(permit, caller, verdict));
+                .acquire(permit.quota())
+                .thenApply(verdict ->
+                        waits
+                                        && verdict instanceof LimitDecision.Refused refused
+                                        && !refused.limit().isDaily()
+                                ? enqueue(caller, permit)
+                                : toDecision(permit, caller, verdict));
+    }
+
+    /** The request's later steps must not run on the thread that serves all queues. */
+    private Decision enqueue(Caller caller, Permit permit) {
+        CompletableFuture<LimitDecision> verdict = queues.awaitQuota(caller, permit.quota());
+        return new Decision.Queued(
+                verdict.thenApplyAsync(
+                        later -> toDecision(permit, caller, later), Thread::startVirtualThread),
+                () -> verdict.cancel(false));
     }
 
     private Decision toDecision(Permit permit, Caller caller, LimitDecision verdict) {

@@ -138,6 +138,14 @@ public final class GatewayLimits {
     /** Runs that may wait in the queues of all accounts together. */
     public static final int MAX_WAITING_IN_ACCOUNT_QUEUES = 8192;
 
+    /** Idle-only generations that may wait for capacity, of all accounts together. */
+    public static final int MAX_WAITING_FLEX = 2048;
+
+    /**
+     * Idle-only work may take another model's memory once no other generation has run for so long.
+     */
+    public static final long FLEX_LOAD_DELAY_MILLIS = 60_000;
+
     /** The conversation in the {@code context} of Ollama's API: about 250,000 tokens. */
     public static final int MAX_OLLAMA_CONTEXT_BYTES = 1024 * 1024;
 

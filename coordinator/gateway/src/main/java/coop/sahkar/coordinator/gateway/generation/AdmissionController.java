@@ -8,7 +8,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
-import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
@@ -39,6 +38,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
  * coordinators free capacity too. Generations that hold what others wait for are notified, and give
  * way at the end of their time slice. Thread-safe; callbacks never run under the lock.
+ *
+ * <p>Idle-only (flex) work has a second instance, so that it takes none of the places of other
+ * requests. It admits nothing for a model for which those wait, and its requests never time out.
  */
 public final class AdmissionController {
     /** The interval between capacity checks while requests are waiting. */
@@ -66,6 +68,10 @@ public final class AdmissionController {
     /** When each lane last admitted a request while others waited. */
     private final Map<String, Long> movedMillis = new LinkedHashMap<>();
 
+    /** The controller that goes first if this one is for flex work; otherwise null. */
+    private final @Nullable AdmissionController standard;
+
+    private long idleSinceMillis;
     private int admittedGuests;
     private boolean pollScheduled;
     private boolean closed;
@@ -74,6 +80,11 @@ public final class AdmissionController {
     public interface Applicant {
         /** Receives a route, or the reason why there is none. Called at most once per enqueue. */
         void onRouted(RouteResult result);
+
+        /** True if its client can send it to another provider at once. */
+        default boolean hasFallback() {
+            return false;
+        }
 
         /** Called periodically while requests wait for capacity that this applicant holds. */
         default void onOthersWaiting() {}
@@ -153,10 +164,35 @@ public final class AdmissionController {
 
     AdmissionController(
             GatewayPool pool, ScheduledExecutorService timer, LongSupplier clockMillis) {
+        this(pool, timer, clockMillis, null);
+    }
+
+    private AdmissionController(
+            GatewayPool pool,
+            ScheduledExecutorService timer,
+            LongSupplier clockMillis,
+            @Nullable AdmissionController standard) {
+        this.standard = standard;
+        this.idleSinceMillis = clockMillis.getAsLong() - GatewayLimits.FLEX_LOAD_DELAY_MILLIS;
         this.pool = pool;
         this.timer = timer;
         this.clockMillis = clockMillis;
         this.queue = new AdmissionQueue<>(account -> pool.usage().schedulingWeight(account));
+    }
+
+    /** Creates the controller for flex work, which gives way to this one's requests. */
+    AdmissionController newFlexController() {
+        return new AdmissionController(pool, timer, clockMillis, this);
+    }
+
+    private synchronized boolean hasWaiters(String model) {
+        return queue.hasWaitersUnder(model);
+    }
+
+    private synchronized boolean isIdleFor(long millis) {
+        return admitted.isEmpty()
+                && queue.size() == 0
+                && clockMillis.getAsLong() - idleSinceMillis >= millis;
     }
 
     /** Selects a route. If the estimated size exceeds the context, retries without a size. */
@@ -185,14 +221,20 @@ public final class AdmissionController {
             boolean othersWaiting = queue.hasWaiters(entry.lane());
             queue.add(entry.waiter());
             Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
-            if (!admitted.containsKey(applicant)
-                    && (closed || queue.isOverLimit(flow, pool.maxWaitingGenerations()))) {
+            if (!admitted.containsKey(applicant) && (closed || isOverLimit(flow))) {
                 queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
                 replies.add(new Reply(applicant, reject(full.get(entry.lane()))));
             }
             schedulePoll();
         }
         sendReplies(replies);
+    }
+
+    private boolean isOverLimit(Flow flow) {
+        int maxWaiting = pool.maxWaitingGenerations();
+        return standard == null || maxWaiting == 0
+                ? queue.isOverLimit(flow, maxWaiting)
+                : queue.isOverLimit(flow, GatewayLimits.MAX_WAITING_FLEX, maxWaiting);
     }
 
     /**
@@ -272,6 +314,7 @@ public final class AdmissionController {
             queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
             Entry released = admitted.remove(applicant);
             if (released != null) {
+                idleSinceMillis = clockMillis.getAsLong();
                 admittedAccounts.remove(released.flow().account());
                 admittedGuests -= released.flow().guest() ? 1 : 0;
                 admitWaiting(replies);
@@ -363,6 +406,11 @@ public final class AdmissionController {
      */
     private @Nullable Problem tryAdmit(Waiter<Entry> waiter, boolean inTurn, List<Reply> replies) {
         Entry entry = waiter.item();
+        if (standard != null && standard.hasWaiters(entry.request().model())) {
+            return Problem.of(
+                    Problem.Kind.OVERLOADED,
+                    "Other requests are waiting for this model; try again soon.");
+        }
         Problem full = admitted.containsKey(entry.applicant()) ? null : checkRunning(entry.flow());
         if (full != null) {
             return full;
@@ -370,9 +418,11 @@ public final class AdmissionController {
         RouteResult result = selectRoute(pool.routes(), entry.request());
         long now = clockMillis.getAsLong();
         if (result instanceof RouteResult.NoRoute(var problem, var outlook)) {
-            if (outlook == RouteOutlook.LOADING
+            if (outlook.isWorthWaiting(entry.applicant().hasFallback())
                     && now - entry.sinceMillis() < GatewayLimits.MAX_LOAD_WAIT_MILLIS) {
-                pool.demand().onWaiting(entry.request().model());
+                if (standard == null || standard.isIdleFor(GatewayLimits.FLEX_LOAD_DELAY_MILLIS)) {
+                    pool.demand().onWaiting(entry.request().model());
+                }
                 movedMillis.put(entry.lane(), now);
                 return problem;
             }
@@ -507,7 +557,8 @@ public final class AdmissionController {
 
     private boolean hasTimedOut(Entry entry, long nowMillis) {
         long moved = movedMillis.getOrDefault(entry.lane(), Long.MIN_VALUE);
-        return !entry.preempted()
+        return standard == null
+                && !entry.preempted()
                 && nowMillis - Math.max(entry.sinceMillis(), moved) >= pool.maxWaitMillis();
     }
 

@@ -95,7 +95,7 @@ final class AdmissionQueue<T> {
         int cost() {
             return switch (workload) {
                 case INTERACTIVE -> 1;
-                case BATCH -> 2;
+                case BATCH, FLEX -> 2;
                 case EMBEDDING -> 4;
             };
         }
@@ -263,7 +263,11 @@ final class AdmissionQueue<T> {
      * requests do not count against a member's.
      */
     boolean isOverLimit(Flow flow, int maxSize) {
-        int share = (maxSize + SHARES - 1) / SHARES;
+        return isOverLimit(flow, maxSize, Math.ceilDiv(maxSize, SHARES));
+    }
+
+    /** The same, with another limit for the requests of one account. */
+    boolean isOverLimit(Flow flow, int maxSize, int share) {
         AccountQueue<T> own = byAccount.get(flow.account());
         int counted =
                 flow.guest()
@@ -362,6 +366,11 @@ final class AdmissionQueue<T> {
 
     boolean hasWaiters(String lane) {
         return lanes.contains(lane);
+    }
+
+    /** True if a request waits in a lane whose name has this prefix. */
+    boolean hasWaitersUnder(String prefix) {
+        return lanes.elementSet().stream().anyMatch(lane -> lane.startsWith(prefix));
     }
 
     int size() {

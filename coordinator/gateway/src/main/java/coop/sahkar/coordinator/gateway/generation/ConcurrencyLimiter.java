@@ -1,8 +1,11 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import com.google.common.collect.ConcurrentHashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.LimitProblems;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
@@ -41,12 +44,15 @@ import org.slf4j.LoggerFactory;
  * <p>A generation needs one of its tier's slots, which the {@link AccountLimiter} counts for the
  * whole pool. Slots are requested when one is released here, and also periodically, because other
  * coordinators release slots too. They are leases, so those of a lost coordinator soon expire.
- * Embeddings have a separate queue and a fixed number of slots, which each coordinator counts.
+ * Embeddings have a separate queue and a fixed number of slots, which each coordinator counts. A
+ * third queue holds the requests that {@linkplain #awaitQuota wait for a limit per minute}.
  *
  * <p>Thread-safe: all state is confined to {@code syncContext}, in which the callbacks also run.
  */
 public final class ConcurrencyLimiter {
     private static final long RENEW_MILLIS = QuotaRequest.SLOT_LEASE_MILLIS / 3;
+    private static final LimitDecision UNCOUNTED_GRANT =
+            new LimitDecision.Granted(Budget.NONE, Budget.NONE);
     private static final Logger LOG = LoggerFactory.getLogger(ConcurrencyLimiter.class);
 
     private final GatewayPool pool;
@@ -56,20 +62,35 @@ public final class ConcurrencyLimiter {
                     (_, error) -> LOG.error("internal error in an account's queue", error));
     private final Map<Owner, Backlog> backlogs = new LinkedHashMap<>();
     private final AtomicInteger queued = new AtomicInteger();
+
+    /** The account of each request that waits for a limit per minute; thread-safe. */
+    private final Multiset<String> awaitingQuota = ConcurrentHashMultiset.create();
+
     private int queuedOfMembers;
     private boolean pollScheduled;
     private boolean closed;
 
-    private record Owner(String account, boolean embeddings) {}
+    /** What a queue waits for. */
+    private enum Resource {
+        GENERATION_SLOT,
+        EMBEDDING_SLOT,
+        MINUTE_QUOTA
+    }
+
+    private record Owner(String account, Resource resource) {}
 
     /**
      * A run's callbacks.
      *
+     * @param onDecided receives the grant; for a quota, also the refusal by a daily limit
      * @param onOthersWaiting runs periodically while the run has a slot for which others wait
      */
-    record Holder(Runnable onGranted, Consumer<Problem> onRefused, Runnable onOthersWaiting) {}
+    record Holder(
+            Consumer<LimitDecision> onDecided,
+            Consumer<Problem> onRefused,
+            Runnable onOthersWaiting) {}
 
-    /** The generations, or the embeddings, of one account at this coordinator. */
+    /** One account's claims to one resource at this coordinator. */
     private static final class Backlog {
         private final AdmissionQueue<Slot> queue = new AdmissionQueue<>(_ -> 1);
 
@@ -101,11 +122,26 @@ public final class ConcurrencyLimiter {
         private volatile int queuePosition;
 
         private Slot(Caller caller, Workload workload, Holder holder, boolean resumes) {
-            this.owner = new Owner(caller.account(), workload == Workload.EMBEDDING);
+            this(
+                    caller,
+                    workload == Workload.EMBEDDING
+                            ? Resource.EMBEDDING_SLOT
+                            : Resource.GENERATION_SLOT,
+                    QuotaRequest.forSlot(UUID.randomUUID().toString(), caller.account(), workload),
+                    holder,
+                    resumes);
+        }
+
+        private Slot(
+                Caller caller,
+                Resource resource,
+                QuotaRequest quota,
+                Holder holder,
+                boolean resumes) {
+            this.owner = new Owner(caller.account(), resource);
             this.caller = caller;
             this.tier = caller.tier();
-            this.quota =
-                    QuotaRequest.forSlot(UUID.randomUUID().toString(), caller.account(), workload);
+            this.quota = quota;
             this.holder = holder;
             this.resumes = resumes;
         }
@@ -129,7 +165,8 @@ public final class ConcurrencyLimiter {
         }
 
         private boolean isLimited() {
-            return owner.embeddings() || tier.concurrentSessions() > 0;
+            return owner.resource() != Resource.GENERATION_SLOT
+                    || (tier.concurrentSessions() > 0 && quota.workload() != Workload.FLEX);
         }
     }
 
@@ -150,9 +187,42 @@ public final class ConcurrencyLimiter {
         if (slot.isLimited()) {
             syncContext.execute(() -> enqueue(slot, Flow.of(slot.caller, slot.quota.workload())));
         } else {
-            slot.holder.onGranted().run();
+            slot.holder.onDecided().accept(UNCOUNTED_GRANT);
         }
         return slot;
+    }
+
+    /**
+     * Acquires a request's quota once the limits per minute allow it, after the account's earlier
+     * requests. The result fails with an {@link InvalidRequestException} if the queue is full.
+     * Cancel it to leave the queue.
+     */
+    public CompletableFuture<LimitDecision> awaitQuota(Caller caller, QuotaRequest quota) {
+        CompletableFuture<LimitDecision> result = new CompletableFuture<>();
+        Holder holder =
+                new Holder(
+                        decision -> {
+                            if (!result.complete(decision)
+                                    && decision instanceof LimitDecision.Granted) {
+                                giveBack(quota);
+                            }
+                        },
+                        problem ->
+                                result.completeExceptionally(new InvalidRequestException(problem)),
+                        () -> {});
+        awaitingQuota.add(caller.account());
+        Slot slot = acquire(new Slot(caller, Resource.MINUTE_QUOTA, quota, holder, false));
+        var _ =
+                result.whenComplete((_, _) -> {
+                    awaitingQuota.remove(caller.account());
+                    slot.release();
+                });
+        return result;
+    }
+
+    /** True if requests of the account wait for a limit per minute, so that a new one must too. */
+    public boolean isAwaitingQuota(String account) {
+        return awaitingQuota.contains(account);
     }
 
     int queuedCount() {
@@ -226,12 +296,12 @@ public final class ConcurrencyLimiter {
     }
 
     private CompletableFuture<LimitDecision> request(Backlog backlog, Slot slot) {
-        if (!slot.owner.embeddings()) {
+        if (slot.owner.resource() != Resource.EMBEDDING_SLOT) {
             return limiter().acquire(slot.quota);
         }
         return CompletableFuture.completedFuture(
                 backlog.held.size() < GatewayLimits.MAX_RUNNING_EMBEDDINGS
-                        ? new LimitDecision.Granted(Budget.NONE, Budget.NONE)
+                        ? UNCOUNTED_GRANT
                         : new LimitDecision.Refused(
                                 Limit.CONCURRENT_SESSIONS, 0, Budget.NONE, Budget.NONE));
     }
@@ -240,13 +310,12 @@ public final class ConcurrencyLimiter {
         Slot slot = waiter.item();
         switch (decision) {
             case LimitDecision.Granted _ when !backlog.waiting.contains(slot) -> settle(slot);
-            case LimitDecision.Granted _ -> {
-                backlog.queue.markServed(waiter, now());
-                dequeue(backlog, slot);
-                backlog.held.add(slot);
-                slot.renewedMillis = now();
-                slot.holder.onGranted().run();
-            }
+            case LimitDecision.Granted _ -> decide(backlog, waiter, decision);
+            case LimitDecision.Refused _ when !backlog.waiting.contains(slot) -> {}
+            case LimitDecision.Refused refused
+                    when refused.limit().isDaily()
+                            && slot.owner.resource() == Resource.MINUTE_QUOTA ->
+                    decide(backlog, waiter, decision);
             case LimitDecision.Refused refused when refused.limit() == Limit.TOKENS_PER_DAY ->
                     refuse(backlog, slot, LimitProblems.rateLimited(pool, slot.caller, refused));
             case LimitDecision.Refused _ -> {
@@ -256,12 +325,24 @@ public final class ConcurrencyLimiter {
         }
     }
 
+    /** Ends a wait. A quota is not held here, since the request's permit settles it. */
+    private void decide(Backlog backlog, Waiter<Slot> waiter, LimitDecision decision) {
+        Slot slot = waiter.item();
+        backlog.queue.markServed(waiter, now());
+        dequeue(backlog, slot);
+        if (slot.owner.resource() != Resource.MINUTE_QUOTA) {
+            backlog.held.add(slot);
+            slot.renewedMillis = now();
+        }
+        slot.holder.onDecided().accept(decision);
+    }
+
     /**
      * Rejects the newest runs of the blocked run's workload, as far as they exceed the bounds.
      * Guests' runs do not count against a member's.
      */
     private void refuseOverflow(Backlog backlog, Slot blocked) {
-        boolean embeddings = blocked.owner.embeddings();
+        boolean embeddings = blocked.quota.workload() == Workload.EMBEDDING;
         int maxWaiting =
                 embeddings ? GatewayLimits.MAX_WAITING_EMBEDDINGS : pool.maxWaitingGenerations();
         List<Slot> lane =
@@ -276,10 +357,17 @@ public final class ConcurrencyLimiter {
                                 - GatewayLimits.MAX_WAITING_IN_ACCOUNT_QUEUES);
         for (Slot slot : lane.reversed().subList(0, Math.clamp(overflow, 0, lane.size()))) {
             String limit =
-                    embeddings
-                            ? GatewayLimits.MAX_RUNNING_EMBEDDINGS + " concurrent embeddings"
-                            : "%d concurrent requests for tier '%s'"
-                                    .formatted(slot.tier.concurrentSessions(), slot.tier.name());
+                    switch (slot.owner.resource()) {
+                        case EMBEDDING_SLOT ->
+                                GatewayLimits.MAX_RUNNING_EMBEDDINGS + " concurrent embeddings";
+                        case GENERATION_SLOT ->
+                                "%d concurrent requests for tier '%s'"
+                                        .formatted(
+                                                slot.tier.concurrentSessions(), slot.tier.name());
+                        case MINUTE_QUOTA ->
+                                "requests or tokens per minute for tier '%s'"
+                                        .formatted(slot.tier.name());
+                    };
             int retryMillis = backlog.queue.retryAfterMillis(now());
             refuse(
                     backlog,
@@ -304,10 +392,13 @@ public final class ConcurrencyLimiter {
 
     /** Waits for a renewal in flight, which would otherwise take the slot again. */
     private void settle(Slot slot) {
-        if (!slot.owner.embeddings()) {
-            Settlement settlement = new Settlement(slot.quota.id(), slot.owner.account(), false, 0);
-            var _ = slot.renewal.thenRun(() -> limiter().settle(settlement));
+        if (slot.owner.resource() != Resource.EMBEDDING_SLOT) {
+            var _ = slot.renewal.thenRun(() -> giveBack(slot.quota));
         }
+    }
+
+    private void giveBack(QuotaRequest quota) {
+        limiter().settle(new Settlement(quota.id(), quota.account(), false, 0));
     }
 
     private void schedulePoll() {
@@ -322,7 +413,9 @@ public final class ConcurrencyLimiter {
         pollScheduled = false;
         backlogs.values().removeIf(b -> !b.inPass && b.waiting.isEmpty() && b.held.isEmpty());
         backlogs.forEach((owner, backlog) -> {
-            if (!owner.embeddings()) {
+            if (owner.resource() == Resource.MINUTE_QUOTA) {
+                startPass(backlog);
+            } else if (owner.resource() == Resource.GENERATION_SLOT) {
                 backlog.held.forEach(this::renewIfDue);
                 for (Slot slot : backlog.waiting) {
                     slot.queuePosition = backlog.queue.position(w -> w.item().equals(slot));

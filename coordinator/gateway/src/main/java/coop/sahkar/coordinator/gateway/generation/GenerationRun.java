@@ -56,6 +56,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     private final GenerationRunner runner;
     private final GatewayPool pool;
+    private final AdmissionController admission;
     private final GenerateRequest request;
     private final Caller caller;
     private final Workload workload;
@@ -94,6 +95,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
             GenerationListener listener) {
         this.runner = runner;
         this.pool = runner.pool();
+        this.admission = runner.admission(caller);
         this.request = request;
         this.caller = caller;
         this.workload = workload;
@@ -133,7 +135,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Only a response without a limit gives way to the other requests of its own account. */
     private ConcurrencyLimiter.Holder holder(Runnable onGranted, Consumer<Problem> onRefused) {
         return new ConcurrencyLimiter.Holder(
-                onGranted,
+                _ -> onGranted.run(),
                 onRefused,
                 request.getMaxTokens() == 0 ? this::onOthersWaiting : () -> {});
     }
@@ -146,7 +148,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     /** Returns the 1-based position in the admission queue; 0 if not queued there. Thread-safe. */
     public int poolQueuePosition() {
-        return runner.admission().queuePosition(this);
+        return admission.queuePosition(this);
     }
 
     /**
@@ -193,6 +195,11 @@ public final class GenerationRun implements AdmissionController.Applicant {
     @Override
     public void onRouted(RouteResult result) {
         submit(new Event.Routed(result));
+    }
+
+    @Override
+    public boolean hasFallback() {
+        return request.getHasFallback();
     }
 
     @Override
@@ -254,7 +261,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     }
 
     private void performRouting(RoutingAction action) {
-        AdmissionController admission = runner.admission();
+
         switch (action) {
             case RoutingAction.Enqueue(var query) ->
                     admission.enqueue(this, Flow.of(caller, workload), lookUpPrefix(query));
@@ -293,15 +300,12 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Frees the run's places, and passes its account's queue and the admission queue again. */
     private void giveWay(RouteQuery query) {
         interrupted = true;
-        runner.admission().release(this);
+        admission.release(this);
         Runnable resume =
                 () -> {
                     if (machine.state() != GenerationStateMachine.State.DONE) {
-                        runner.admission()
-                                .enqueuePaused(
-                                        this,
-                                        Flow.of(caller, workload),
-                                        runner.standbys().applyTo(query));
+                        admission.enqueuePaused(
+                                this, Flow.of(caller, workload), runner.standbys().applyTo(query));
                     }
                 };
         slot =
@@ -327,8 +331,9 @@ public final class GenerationRun implements AdmissionController.Applicant {
         KvTerms terms =
                 new KvTerms(
                         query.kv().expectedTokens(),
-                        runner.admission().runningCount(caller.account()) + 1,
-                        prefixReuse == null ? 0 : prefixReuse.cachedSessions());
+                        admission.runningCount(caller.account()) + 1,
+                        prefixReuse == null ? 0 : prefixReuse.cachedSessions(),
+                        caller.flex());
         return (prefixReuse == null ? query : prefixReuse.applyTo(query)).withKv(terms);
     }
 
@@ -396,7 +401,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     headCall(call)
                             .probe(
                                     LivenessProbe.timeoutMillis(
-                                            timeoutMillis, runner.admission().admittedCount()),
+                                            timeoutMillis, admission.admittedCount()),
                                     runner.timer(),
                                     alive -> submit(new Event.Probed(call, alive)));
             case HeadAction.Cancel(var call, var reason) -> headCall(call).cancel(reason);
@@ -503,7 +508,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (ticker != null) {
                     ticker.cancel();
                 }
-                runner.onRunEnded(this, request.getModel());
+                runner.onRunEnded(this, caller, request.getModel());
                 if (slot != null) {
                     slot.release();
                 }

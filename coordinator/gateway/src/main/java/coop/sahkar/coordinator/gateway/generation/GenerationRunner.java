@@ -22,6 +22,7 @@ import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -50,6 +51,7 @@ public final class GenerationRunner implements AutoCloseable {
     private final ScheduledExecutorService timer;
     private final ConcurrencyLimiter concurrency;
     private final AdmissionController admission;
+    private final AdmissionController flexAdmission;
     private final StandbyHeads standbys = new StandbyHeads(this);
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
     private final PrefixCacheIndex conversations;
@@ -76,6 +78,7 @@ public final class GenerationRunner implements AutoCloseable {
         this.heads = new HeadChannels(pool.transport(), time);
         this.concurrency = new ConcurrencyLimiter(pool, timer);
         this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
+        this.flexAdmission = admission.newFlexController();
         this.conversations =
                 new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS, time.unixMillis());
         this.replicator =
@@ -108,7 +111,14 @@ public final class GenerationRunner implements AutoCloseable {
                 RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
         GenerateRequest bounded =
                 RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
-        GenerationRun run = new GenerationRun(this, bounded, caller, workload, deadline, listener);
+        GenerationRun run =
+                new GenerationRun(
+                        this,
+                        bounded,
+                        caller,
+                        caller.hasFlexLimits() ? Workload.FLEX : workload,
+                        deadline,
+                        listener);
         Problem rejection = validate(request);
         if (rejection == null) {
             running.add(run);
@@ -125,10 +135,14 @@ public final class GenerationRunner implements AutoCloseable {
         }
     }
 
-    /** Puts the model's id and the caller's {@code served_by} list into a request. */
+    /**
+     * Puts the model's id, and the caller's {@code served_by} list and service tier, into a
+     * request.
+     */
     private GenerateRequest resolve(GenerateRequest original, Caller caller) {
         return original.toBuilder()
                 .setModel(models.resolveId(original.getModel()).orElse(original.getModel()))
+                .setFlex(caller.flex())
                 .clearServedBy()
                 .addAllServedBy(caller.servedBy())
                 .build();
@@ -155,11 +169,14 @@ public final class GenerationRunner implements AutoCloseable {
             problem = RequestRules.checkTask(request, pool.task(request.getModel()));
         }
         if (problem == null && request.hasResume()) {
+            Ticket ticket = pool.verifyTicket(request.getResume().getPoint().getTicket());
             problem =
-                    ResumePoints.validate(
-                            request.getResume(),
-                            request.getServedByList(),
-                            pool.verifyTicket(request.getResume().getPoint().getTicket()));
+                    ticket != null && ticket.kv().flex() != request.getFlex()
+                            ? Problem.inField(
+                                    "service_tier",
+                                    "A resumed response must keep its service_tier.")
+                            : ResumePoints.validate(
+                                    request.getResume(), request.getServedByList(), ticket);
         }
         if (problem != null) {
             return problem;
@@ -167,11 +184,11 @@ public final class GenerationRunner implements AutoCloseable {
         return closing ? Problems.coordinatorStopping() : null;
     }
 
-    void onRunEnded(GenerationRun run, String modelId) {
+    void onRunEnded(GenerationRun run, Caller caller, String modelId) {
         if (running.remove(run)) {
             pool.demand().onEnd(modelId);
         }
-        admission.release(run);
+        admission(caller).release(run);
         signalIfDrained();
     }
 
@@ -218,12 +235,17 @@ public final class GenerationRunner implements AutoCloseable {
         return time;
     }
 
-    ConcurrencyLimiter concurrency() {
+    public ConcurrencyLimiter concurrency() {
         return concurrency;
     }
 
+    /** The admission of all requests but idle-only ones. */
     public AdmissionController admission() {
         return admission;
+    }
+
+    AdmissionController admission(Caller caller) {
+        return caller.flex() ? flexAdmission : admission;
     }
 
     StandbyHeads standbys() {
@@ -260,6 +282,7 @@ public final class GenerationRunner implements AutoCloseable {
         closing = true;
         concurrency.close();
         admission.close();
+        flexAdmission.close();
         signalIfDrained();
         try {
             // Real time, so that closing also ends on a paused clock.

@@ -542,7 +542,7 @@ public final class GenerationStateMachine {
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null
-                ? query.withKv(KvTerms.FIXED.withExpectedTokens(tokens))
+                ? query.withKv(new KvTerms(tokens, 0, 0, request.getFlex()))
                 : query.withKv(last.kv().withExpectedTokens(tokens))
                         .withCacheScope(last.account())
                         .resuming(last.session(), plan.nextEpoch(), PreferredStage.fromRoute(last));
@@ -550,7 +550,7 @@ public final class GenerationStateMachine {
 
     private void onNoRoute(RouteResult.NoRoute noRoute) {
         Problem problem = noRoute.problem();
-        if (state != State.QUEUED && noRoute.outlook() == RouteOutlook.LOADING) {
+        if (state != State.QUEUED && noRoute.outlook().isWorthWaiting(request.getHasFallback())) {
             // The failed worker may only have unloaded the model, or may return from an outage.
             awaitCapacity(Set.of());
         } else if (state != State.QUEUED) {
@@ -1135,9 +1135,12 @@ public final class GenerationStateMachine {
             return Math.clamp(prompt + committed.size(), 1, Limits.MAX_POSITIONS);
         }
 
-        /** True if this problem only pauses the response, because KV cache is lacking. */
+        /** True if this problem only pauses the response: KV cache is lacking, or idle time. */
         boolean waitsForCapacity(Problem problem) {
-            return preemptible && hasTokens() && problem.kind() == Problem.Kind.OVERLOADED;
+            boolean flex = ticket != null && ticket.kv().flex();
+            return preemptible
+                    && (hasTokens() || flex)
+                    && problem.kind() == Problem.Kind.OVERLOADED;
         }
 
         /** Handles a gap in the model's coverage, found while the generation was preempted. */

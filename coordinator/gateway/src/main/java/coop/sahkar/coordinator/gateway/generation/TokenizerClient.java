@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
-import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Capabilities;
@@ -135,19 +134,19 @@ public final class TokenizerClient {
     public CompletableFuture<RouteResult> awaitRoute(String model, Caller caller, Chat chat) {
         RouteResult immediate = selectRoute(model, caller.servedBy(), chat);
         if (!(immediate instanceof RouteResult.NoRoute(Problem problem, var outlook))
-                || (problem.kind() != Problem.Kind.OVERLOADED && outlook != RouteOutlook.LOADING)) {
+                || (problem.kind() != Problem.Kind.OVERLOADED && !outlook.isWorthWaiting(false))) {
             return CompletableFuture.completedFuture(immediate);
         }
         CompletableFuture<RouteResult> admitted = new CompletableFuture<>();
         AdmissionController.Applicant applicant = admitted::complete;
-        runner.admission()
+        runner.admission(caller)
                 .enqueue(
                         applicant,
                         Flow.of(caller, Workload.INTERACTIVE),
                         query(model, caller.servedBy(), chat));
         return admitted.thenApply(route -> {
             release(route);
-            runner.admission().release(applicant);
+            runner.admission(caller).release(applicant);
             return route;
         });
     }

@@ -169,8 +169,9 @@ public final class Callers {
         }
     }
 
-    public static void setCache(ServiceRequestContext context, CacheOptions options) {
-        context.setAttr(CALLER, of(context).withCache(options));
+    /** Stores how a request wants to be cached and scheduled. */
+    public static void setOptions(ServiceRequestContext context, CacheOptions cache, boolean flex) {
+        context.setAttr(CALLER, of(context).withCache(cache).withFlex(flex));
     }
 
     /** Withdraws the default consent to guests' workers, for a request with tools. */

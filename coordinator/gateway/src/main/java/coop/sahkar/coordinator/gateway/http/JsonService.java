@@ -138,7 +138,10 @@ public abstract class JsonService implements HttpService {
 
     private static void applyToCaller(ServiceRequestContext context, JsonFields fields) {
         ServedByReader.applyToJson(context, fields);
-        Callers.setCache(context, CacheOptionsReader.read(fields));
+        Callers.setOptions(
+                context,
+                CacheOptionsReader.read(fields),
+                fields.text("service_tier", "").equals("flex"));
     }
 
     private static JsonFields parseOrEmpty(AggregatedHttpRequest request) {
@@ -156,8 +159,8 @@ public abstract class JsonService implements HttpService {
     }
 
     /**
-     * Whether {@code served_by} and the cache options apply. True by default, so that no new
-     * endpoint ignores them.
+     * Whether {@code served_by}, the service tier and the cache options apply. True by default, so
+     * that no new endpoint ignores them.
      */
     protected boolean usesWorkers() {
         return true;

@@ -18,9 +18,15 @@ import tools.jackson.databind.node.ObjectNode;
  * @param createdSeconds the creation time, as Unix time
  * @param model the id of the serving model
  * @param includeUsage whether every chunk of a stream has a {@code usage} key
+ * @param flex whether the request is idle-only work
  */
 public record CompletionJson(
-        boolean chat, String id, long createdSeconds, String model, boolean includeUsage) {
+        boolean chat,
+        String id,
+        long createdSeconds,
+        String model,
+        boolean includeUsage,
+        boolean flex) {
 
     /** The field in which most providers return reasoning. */
     private static final String REASONING_FIELD = "reasoning_content";
@@ -32,7 +38,7 @@ public record CompletionJson(
     private static final int FINGERPRINT_DIGITS = 10;
 
     CompletionJson withModel(String modelId) {
-        return new CompletionJson(chat, id, createdSeconds, modelId, includeUsage);
+        return new CompletionJson(chat, id, createdSeconds, modelId, includeUsage, flex);
     }
 
     /** Builds a non-streaming response. */
@@ -176,6 +182,9 @@ public record CompletionJson(
         node.put("object", object);
         node.put("created", createdSeconds);
         node.put("model", model);
+        if (flex) {
+            node.put("service_tier", "flex");
+        }
         int digestStart = model.indexOf('@') + 1;
         int end = Math.min(model.length(), digestStart + FINGERPRINT_DIGITS);
         node.put("system_fingerprint", "fp_" + model.substring(digestStart, end));

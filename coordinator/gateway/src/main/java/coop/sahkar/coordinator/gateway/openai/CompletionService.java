@@ -102,6 +102,7 @@ public final class CompletionService extends JsonService {
                                 selected ->
                                         format(
                                                 selected,
+                                                caller,
                                                 identity,
                                                 request.prompts().echo() ? null : progressEvents)),
                         context);
@@ -123,7 +124,12 @@ public final class CompletionService extends JsonService {
     public Call read(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         return call(
                 read(context, httpRequest.content().array(), 1),
-                selected -> format(selected, StreamMark.getDefaultInstance(), null));
+                selected ->
+                        format(
+                                selected,
+                                Callers.of(context),
+                                StreamMark.getDefaultInstance(),
+                                null));
     }
 
     /** Resumes a stream that another coordinator started. */
@@ -169,7 +175,7 @@ public final class CompletionService extends JsonService {
             ResumeTokens.RawRequest rawRequest,
             StreamMark identity,
             @Nullable StreamPlace position) {
-        ApiFormat format = format(request, identity, null);
+        ApiFormat format = format(request, caller, identity, null);
         boolean singleChoice = request.choices() == 1 && !request.progress();
         return singleChoice && request.generate().getSampling().getChances() == 0
                 ? new ResumableFormat(
@@ -188,7 +194,10 @@ public final class CompletionService extends JsonService {
     }
 
     private OpenAiFormat format(
-            OpenAiRequest request, StreamMark identity, @Nullable ProgressEvents progressEvents) {
+            OpenAiRequest request,
+            Caller caller,
+            StreamMark identity,
+            @Nullable ProgressEvents progressEvents) {
         CompletionJson json =
                 new CompletionJson(
                         chat,
@@ -196,7 +205,8 @@ public final class CompletionService extends JsonService {
                                 + HexFormat.of().toHexDigits(identity.getAnswer()),
                         identity.getCreatedSeconds(),
                         request.generate().getModel(),
-                        request.includeUsage());
+                        request.includeUsage(),
+                        caller.flex());
         return new OpenAiFormat(
                 json,
                 request.choices(),

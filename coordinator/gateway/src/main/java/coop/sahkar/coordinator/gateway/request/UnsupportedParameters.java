@@ -146,7 +146,11 @@ public final class UnsupportedParameters {
                             v -> Set.of("max_tokens", "exclude").containsAll(v.propertyNames()),
                             "reasoning"),
                     row(Set.of(RESPONSES), NEVER, "text.verbosity"),
-                    row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
+                    row(GENERATION, NEVER, "reasoning_effort verbosity"),
+                    row(
+                            INFERENCE,
+                            oneOf("flex", "auto", "default", "standard_only"),
+                            "service_tier"),
                     row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),
                     row(Set.of(MESSAGES), NEVER, "context_management speed"),
                     // Sampling and stopping. llama.cpp's editor plugins always send n_indent.

@@ -25,6 +25,7 @@ const SECTIONS = /** @type {const} */ ([
   "people",
   "moderation",
   "models",
+  "flex",
   "machines",
   "settings",
   "backup",

@@ -1937,6 +1937,11 @@ export const TEXTS = {
     "Shortest keep-alive that a request may ask for",
     "अनुरोध में माँगा जा सकने वाला सबसे छोटा keep-alive",
   ],
+  rule_flex_daily_percent: [
+    "Percent of its tokens that idle-only (flex) work counts against daily limits",
+    "खाली समय के (flex) काम के कितने प्रतिशत टोकन दैनिक सीमा में गिने जाएँ",
+  ],
+  group_flex: ["Idle-only work", "खाली समय का काम"],
   group_aliases: ["Model aliases", "मॉडलों के उपनाम"],
   group_models: ["Models", "मॉडल"],
   rule_tiers_requests_per_minute: ["requests per minute", "प्रति मिनट अनुरोध"],

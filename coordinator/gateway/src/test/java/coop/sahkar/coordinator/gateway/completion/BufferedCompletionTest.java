@@ -26,7 +26,9 @@ class BufferedCompletionTest {
             BufferedCompletion completion =
                     new BufferedCompletion(
                             OpenAiFormatFixture.of(
-                                    new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null),
+                                    new CompletionJson(true, "chatcmpl-1", 1, "m", true, false),
+                                    1,
+                                    null),
                             GatewayTimeouts.DEFAULT,
                             new CompletionHeaders(
                                     null, "messages", ReasoningBudget.getDefaultInstance()),

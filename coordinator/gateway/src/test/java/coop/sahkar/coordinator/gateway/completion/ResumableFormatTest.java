@@ -69,7 +69,7 @@ class ResumableFormatTest {
     }
 
     private static ResumableFormat format(@Nullable StreamPlace seen) {
-        CompletionJson shape = new CompletionJson(true, "chatcmpl-1", 1, "m", true);
+        CompletionJson shape = new CompletionJson(true, "chatcmpl-1", 1, "m", true, false);
         CallRules rules = new CallRules(Set.of("look"), true);
         return new ResumableFormat(
                 OpenAiFormatFixture.of(shape, 1, rules), _ -> "mark", () -> 5_000, seen);

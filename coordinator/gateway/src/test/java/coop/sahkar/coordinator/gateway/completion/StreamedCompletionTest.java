@@ -23,7 +23,7 @@ class StreamedCompletionTest {
         try (ManualTime time = new ManualTime()) {
             ApiFormat format =
                     OpenAiFormatFixture.of(
-                            new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null);
+                            new CompletionJson(true, "chatcmpl-1", 1, "m", true, false), 1, null);
             StreamedCompletion completion =
                     new StreamedCompletion(
                             format,

@@ -46,6 +46,45 @@ class AdmissionControllerTest {
     }
 
     @Test
+    void flexCallersTakeTurnsWhileNobodyElseWaits() {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.add("a", "127.0.0.1:1");
+            pool.maxConcurrent = 1;
+            pool.maxWaiting = 10;
+            AdmissionController standard =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController flex = standard.newFlexController();
+            RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
+            List<RouteResult> chats = new ArrayList<>();
+            AdmissionController.Applicant running = chats::add;
+            standard.enqueue(running, flow("chitra"), query);
+            standard.enqueue(chats::add, flow("chitra"), query);
+            List<String> order = new CopyOnWriteArrayList<>();
+            for (String account : List.of("asha", "asha", "asha", "bela", "bela")) {
+                flex.enqueue(
+                        new AdmissionController.Applicant() {
+                            @Override
+                            public void onRouted(RouteResult result) {
+                                order.add(account);
+                                flex.release(this);
+                            }
+                        },
+                        flow(account),
+                        query);
+            }
+
+            time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
+            assertThat(order).isEmpty();
+            standard.release(running);
+            time.advance(Duration.ofMillis(AdmissionController.POLL_MILLIS));
+
+            assertThat(order).containsExactly("asha", "bela", "asha", "bela", "asha");
+        }
+    }
+
+    @Test
     void requestsTimeOutOnlyWhileTheQueueDoesNotMove() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
             ScriptedPool pool = new ScriptedPool(time);

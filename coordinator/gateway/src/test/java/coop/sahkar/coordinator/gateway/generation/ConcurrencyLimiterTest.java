@@ -41,6 +41,6 @@ class ConcurrencyLimiterTest {
                         caller,
                         Workload.EMBEDDING,
                         new ConcurrencyLimiter.Holder(
-                                () -> {}, _ -> refused.add(account), () -> {}));
+                                _ -> {}, _ -> refused.add(account), () -> {}));
     }
 }

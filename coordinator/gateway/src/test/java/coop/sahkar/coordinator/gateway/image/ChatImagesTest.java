@@ -219,12 +219,12 @@ class ChatImagesTest {
             ImagePixels first = decode.get();
             assertThat(decode.get()).isSameAs(first);
 
-            Callers.setCache(context, new CacheOptions("a", false));
+            Callers.setOptions(context, new CacheOptions("a", false), false);
             ImagePixels uncached = decode.get();
-            Callers.setCache(context, new CacheOptions("a", true));
+            Callers.setOptions(context, new CacheOptions("a", true), false);
             ImagePixels salted = decode.get();
             assertThat(salted).isNotSameAs(first).isNotSameAs(uncached).isSameAs(decode.get());
-            Callers.setCache(context, new CacheOptions("a", false));
+            Callers.setOptions(context, new CacheOptions("a", false), false);
             assertThat(decode.get()).isNotSameAs(salted);
         }
     }

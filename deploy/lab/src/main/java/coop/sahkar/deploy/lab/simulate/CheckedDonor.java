@@ -166,7 +166,8 @@ final class CheckedDonor {
                             ShardStatus.Projector.NONE,
                             null,
                             ShardStatus.TurnCounts.NONE,
-                            null));
+                            null,
+                            ShardStatus.Flex.NONE));
         }
         List<CheckBoard.Task> tasks = liveness.checks().tasks(id);
         taskDoneAtMillis.keySet().retainAll(tasks.stream().map(CheckBoard.Task::id).toList());

@@ -381,6 +381,7 @@ final class ScheduledDonor {
                 ShardStatus.Projector.NONE,
                 null,
                 shard.turns,
-                null);
+                null,
+                ShardStatus.Flex.NONE);
     }
 }

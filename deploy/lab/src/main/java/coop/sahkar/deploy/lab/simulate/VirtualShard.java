@@ -71,7 +71,13 @@ final class VirtualShard {
                 ShardStatus.Projector.NONE,
                 null,
                 ShardStatus.TurnCounts.NONE,
-                null);
+                null,
+                stats == null
+                        ? ShardStatus.Flex.NONE
+                        : new ShardStatus.Flex(
+                                stats.flex().sessions(),
+                                stats.flex().cells(),
+                                stats.flex().maxSessions()));
     }
 
     static ShardStatus.Phase reported(ShardPhase phase) {

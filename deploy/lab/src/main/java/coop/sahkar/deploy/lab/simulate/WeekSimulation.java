@@ -12,7 +12,6 @@ import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
-import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.CommandId;
@@ -436,7 +435,7 @@ public final class WeekSimulation implements PlanOutcome {
                         problem.kind() == Problem.Kind.OVERLOADED
                                 ? state.policy().maxWaitMillis()
                                 : 0;
-                if (outlook == RouteOutlook.LOADING) {
+                if (outlook.isWorthWaiting(false)) {
                     demand.onWaiting(chat.modelId());
                     limitMillis = GatewayLimits.MAX_LOAD_WAIT_MILLIS;
                 }

@@ -1,0 +1,166 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.proto.v1.FinishReason;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** What an account's many requests meet: the queue for its limits per minute, and the flex tier. */
+class JobsTest {
+    private static final String CHAT = "/v1/chat/completions";
+    private static final String PLAIN = GatewayFixture.chat("");
+    private static final String FLEX = GatewayFixture.chat(",\"service_tier\":\"flex\"");
+
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("fine"));
+    private final String key = key("asha");
+
+    @BeforeEach
+    void limits() {
+        fixture.pool.set("tiers.member.requests_per_minute", 1);
+        fixture.pool.maxConcurrent = 8;
+        fixture.pool.maxWaiting = 2;
+    }
+
+    @Test
+    void requestsWithoutStreamingWaitForTheMinuteInABoundedQueue() {
+        assertThat(status(send(key, PLAIN))).isEqualTo(200);
+        CompletableFuture<HttpResponse<String>> second = send(key, PLAIN);
+        awaitMetric("throttled", 1);
+        Caller.Streaming third = fixture.caller.stream(request(key, PLAIN));
+        awaitMetric("throttled", 2);
+
+        assertThat(Caller.result(send(key, PLAIN)).body()).contains("per minute", "queue is full");
+        assertThat(status(send(key, GatewayFixture.chat(",\"stream\":true")))).isEqualTo(429);
+        fixture.advanceUntil(62_000, second::isDone);
+        assertThat(Caller.result(second).body()).contains("fine");
+        fixture.advanceUntil(0, () -> !third.lines().isEmpty());
+        assertThat(third.lines()).as("keep-alives").containsOnly("");
+        fixture.advanceUntil(62_000, third.response()::isDone);
+        assertThat(third.allLines().getLast()).contains("fine");
+    }
+
+    @Test
+    void aClientThatHangsUpLeavesTheQueue() {
+        assertThat(status(send(key, PLAIN))).isEqualTo(200);
+        CompletableFuture<HttpResponse<String>> waiting = send(key, PLAIN);
+        awaitMetric("throttled", 1);
+
+        waiting.cancel(true);
+
+        awaitMetric("throttled", 0);
+        assertThat(head.calls).hasSize(1);
+    }
+
+    @Test
+    void aCallerWithoutAKeyIsRefusedAtOnceEvenWithFlex() {
+        fixture.pool.set("tiers.anonymous.requests_per_minute", 1);
+
+        assertThat(fixture.caller.chat(FLEX).status()).isEqualTo(200);
+        assertThat(fixture.caller.chat(FLEX).status()).isEqualTo(429);
+        assertThat(fixture.caller.chat(PLAIN).status()).isEqualTo(429);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"10, 1", "50, 4", "0, 0"})
+    void flexIsOutsideTheMinuteAndCountsLessAgainstTheDay(int percent, int tokensEach) {
+        fixture.pool.log.propose(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));
+        fixture.pool.log.propose(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
+        fixture.pool.set("flex.daily_percent", percent);
+
+        for (int i = 0; i < 3; i++) {
+            assertThat(Caller.result(send(key, FLEX)).body()).contains("\"service_tier\":\"flex\"");
+        }
+
+        assertThat(head.requests).allMatch(run -> run.getRequest().getFlex());
+        await().untilAsserted(() ->
+                assertThat(
+                                fixture.caller
+                                        .send("GET", "/v1/usage", key, Map.of())
+                                        .json()
+                                        .findValue("tokens_today")
+                                        .asInt())
+                        .isEqualTo(3 * tokensEach));
+        assertThat(status(send(key, PLAIN))).isEqualTo(200);
+    }
+
+    @Test
+    void flexTakesNoPlaceOfOtherRequestsAndNeverTimesOut() {
+        fixture.pool.maxConcurrent = 1;
+        head.setScript((_, call) -> call.started());
+        List<CompletableFuture<HttpResponse<String>>> first =
+                new ArrayList<>(List.of(send(key, FLEX)));
+        await().until(() -> head.calls.size() == 1);
+        int selected = fixture.pool.selections.size();
+        Stream.generate(() -> send(key, FLEX)).limit(3).forEach(first::add);
+        await().until(() -> first.stream().anyMatch(CompletableFuture::isDone));
+        assertThat(first)
+                .filteredOn(CompletableFuture::isDone)
+                .map(JobsTest::status)
+                .containsExactly(429);
+        assertThat(fixture.pool.selections).hasSize(selected);
+
+        head.setScript(ScriptedHead.replying("fine"));
+        assertThat(status(send(key("bela"), PLAIN))).isEqualTo(200);
+        fixture.jump(2L * fixture.pool.waitMillis);
+        head.calls.getFirst().finished(FinishReason.FINISH_REASON_STOP, 0);
+
+        assertThat(first).map(JobsTest::status).containsExactlyInAnyOrder(200, 200, 200, 429);
+    }
+
+    @Test
+    void theBatchApiNamesTheCommand() {
+        Caller.Reply reply = fixture.caller.post("/v1/batches", "{}");
+
+        assertThat(reply.status()).isEqualTo(404);
+        assertThat(reply.body()).contains("sahkar batch FILE");
+    }
+
+    private String key(String account) {
+        return fixture.caller
+                .send("POST", "/v1/keys", ScriptedPool.HOST_KEY, Map.of("account", account))
+                .json()
+                .get("secret")
+                .asString();
+    }
+
+    private HttpRequest request(String apiKey, String body) {
+        return HttpRequest.newBuilder(fixture.caller.postRequest(CHAT, body), (_, _) -> true)
+                .header("authorization", "Bearer " + apiKey)
+                .build();
+    }
+
+    private CompletableFuture<HttpResponse<String>> send(String apiKey, String body) {
+        return fixture.caller
+                .http()
+                .sendAsync(request(apiKey, body), HttpResponse.BodyHandlers.ofString());
+    }
+
+    private static int status(CompletableFuture<HttpResponse<String>> response) {
+        return Caller.result(response).statusCode();
+    }
+
+    private void awaitMetric(String name, int count) {
+        String metric = "sahkar_generations_%s %d.0".formatted(name, count);
+        await().until(() -> fixture.caller.get("/metrics").body().contains(metric));
+    }
+}
