@@ -1,11 +1,13 @@
 package coop.sahkar.client;
 
+import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Patience;
+import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Candidate;
 import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.TokenEstimate;
@@ -15,6 +17,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -75,13 +78,16 @@ final class Attempt {
     }
 
     /** Sends the request, unless the attempt was aborted. */
-    void ask(Call call) {
+    void ask(Call call, BooleanSupplier hasFallback) {
         if (aborted) {
             return;
         }
         try {
+            Provider provider = dispatcher.provider(candidate);
             Answer answer =
-                    Objects.requireNonNull(dispatcher.provider(candidate).ask(call), "answer");
+                    provider instanceof PoolProvider pool
+                            ? pool.ask(call, hasFallback.getAsBoolean())
+                            : Objects.requireNonNull(provider.ask(call), "answer");
             response = answer;
             if (answer.mayReasonSilently()
                     && candidate.profile().patience().equals(Patience.DEFAULT)) {

@@ -5,7 +5,6 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.routing.Candidate;
 import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.Policy;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -23,26 +22,6 @@ final class BulkCall {
     /** Keeps a batch well below the gateway's limit; a longer text is a batch of its own. */
     private static final int MAX_BATCH_CHARS = 1 << 20;
 
-    private static final int DEFAULT_RETRIES = 4;
-
-    /** Outlasts a per-minute limit, even if another caller uses up the first window. */
-    private static final Duration DEFAULT_MAX_WAIT = Duration.ofMinutes(2);
-
-    /**
-     * The default for a call of several batches, which can reach a rate limit by itself and has no
-     * fallback.
-     */
-    static final Policy DEFAULT_POLICY =
-            new Policy(
-                    Policy.Preference.ORDER,
-                    DEFAULT_RETRIES,
-                    Policy.FALLBACK.backoff(),
-                    DEFAULT_MAX_WAIT,
-                    DEFAULT_RETRIES + 1,
-                    false,
-                    false,
-                    false);
-
     private final Dispatcher dispatcher;
     private final PoolProvider pool;
     private final Candidate candidate;
@@ -55,16 +34,9 @@ final class BulkCall {
     private String model;
     private int tokens;
 
-    /**
-     * Prepares the call.
-     *
-     * @param policy the policy if the texts fit in one batch
-     * @param bulkPolicy the policy otherwise
-     */
     BulkCall(
             Dispatcher dispatcher,
             Policy policy,
-            Policy bulkPolicy,
             String model,
             List<String> texts,
             RetrievalOptions options) {
@@ -79,7 +51,7 @@ final class BulkCall {
         this.need = new Need(model, Set.of(), Collections.emptySortedSet(), 0, 0);
         this.texts = List.copyOf(texts);
         this.options = options;
-        this.policy = nextBatch().size() == this.texts.size() ? policy : bulkPolicy;
+        this.policy = policy;
         this.deadlineNanos = RetryLoop.deadline(options.timeout(), dispatcher.time());
     }
 

@@ -37,6 +37,7 @@ final class Dispatcher {
     private final Time time;
     private final Duration stallLimit;
     private Standings standings = Standings.NONE;
+    private boolean answered; // guarded by this
     private volatile boolean closed;
 
     /** Weak, so that a stream which the application abandons can be garbage collected. */
@@ -125,7 +126,13 @@ final class Dispatcher {
         return history.missed(candidate, failure, policy, now, jitter);
     }
 
+    /** True once any provider has sent text. */
+    synchronized boolean hasAnswered() {
+        return answered;
+    }
+
     synchronized void onFirstText(Candidate candidate, Duration timeToFirstText) {
+        answered = true;
         standings = standings.answered(candidate.pair(), timeToFirstText.toMillis());
     }
 

@@ -131,6 +131,15 @@ public final class ExtendedOptions {
         return set("reasoning_budget_message", text);
     }
 
+    /**
+     * Makes the request idle-only work, like OpenAI's {@code service_tier: "flex"}. It runs only
+     * while nobody else needs the workers, is outside the limits per minute, and counts less
+     * against the day's.
+     */
+    public ExtendedOptions flex() {
+        return set("service_tier", "flex");
+    }
+
     /** Returns what is set, by the names of the HTTP API. */
     public Map<String, Object> parameters() {
         return parameters;

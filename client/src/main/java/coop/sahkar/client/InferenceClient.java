@@ -20,7 +20,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends inference requests to a pool and, if more providers are configured, falls back to them.
@@ -36,16 +40,42 @@ import java.util.concurrent.ThreadLocalRandom;
  * they list every provider that was tried.
  */
 public final class InferenceClient implements AutoCloseable {
+    private static final Policy PATIENT_FALLBACK =
+            new Policy(
+                    Policy.Preference.ORDER,
+                    Policy.FALLBACK.retries(),
+                    Policy.FALLBACK.backoff(),
+                    Policy.PATIENT.waitAtMost(),
+                    Policy.PATIENT.attemptsAtMost(),
+                    true,
+                    false,
+                    false);
+
     private final Dispatcher dispatcher;
-    private final Policy policy;
 
-    /** The policy of embedding and rerank calls that need several batches. */
-    private final Policy bulkPolicy;
+    /** Null for the default. */
+    private final @Nullable Policy policy;
 
-    private InferenceClient(Dispatcher dispatcher, Policy policy, Policy bulkPolicy) {
+    private InferenceClient(Dispatcher dispatcher, @Nullable Policy policy) {
         this.dispatcher = dispatcher;
         this.policy = policy;
-        this.bulkPolicy = bulkPolicy;
+    }
+
+    /** See {@link Builder#policy}. */
+    private Policy policy() {
+        if (policy != null) {
+            return policy;
+        }
+        List<Provider> providers = dispatcher.providers();
+        if (providers.stream().noneMatch(PoolProvider.class::isInstance)) {
+            return Policy.FALLBACK;
+        }
+        if (providers.size() > 1) {
+            return PATIENT_FALLBACK;
+        }
+        return dispatcher.hasAnswered()
+                ? Policy.PATIENT
+                : Policy.PATIENT.retries(Policy.FALLBACK.retries());
     }
 
     /**
@@ -69,7 +99,7 @@ public final class InferenceClient implements AutoCloseable {
      * state. Closing either client closes both.
      */
     public InferenceClient under(Policy other) {
-        return new InferenceClient(dispatcher, other, other);
+        return new InferenceClient(dispatcher, other);
     }
 
     /**
@@ -104,6 +134,53 @@ public final class InferenceClient implements AutoCloseable {
                 });
     }
 
+    /**
+     * Like {@link #complete(InferenceRequest)}, without blocking. Cancelling the future, or its
+     * timeout, cancels the generation.
+     */
+    public CompletableFuture<Completion> completeAsync(InferenceRequest request) {
+        return async(() -> complete(request));
+    }
+
+    /** Like {@link #complete(InferenceRequest, Class)}, without blocking. */
+    public <T> CompletableFuture<T> completeAsync(InferenceRequest request, Class<T> type) {
+        return async(() -> complete(request, type));
+    }
+
+    /** Like {@link #embed(String, List, RetrievalOptions)}, without blocking. */
+    public CompletableFuture<Embeddings> embedAsync(
+            String model, List<String> texts, RetrievalOptions options) {
+        return async(() -> embed(model, texts, options));
+    }
+
+    /** Like {@link #rerank(String, String, List, RetrievalOptions)}, without blocking. */
+    public CompletableFuture<List<RankedDocument>> rerankAsync(
+            String model, String query, List<String> documents, RetrievalOptions options) {
+        return async(() -> rerank(model, query, documents, options));
+    }
+
+    private static <T> CompletableFuture<T> async(Supplier<T> call) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        Thread thread =
+                AnswerThreads.thread(
+                        "sahkar-answer",
+                        () -> {
+                            try {
+                                result.complete(call.get());
+                            } catch (Throwable thrown) {
+                                result.completeExceptionally(thrown);
+                            }
+                        });
+        thread.start();
+        Future<?> unused =
+                result.whenComplete((value, failure) -> {
+                    if (!thread.equals(Thread.currentThread())) {
+                        thread.interrupt();
+                    }
+                });
+        return result;
+    }
+
     /** Returns a text's embedding; see {@link #embed(String, List, RetrievalOptions)}. */
     public float[] embed(String model, String text) {
         return embed(model, List.of(text)).vectors().get(0);
@@ -124,7 +201,7 @@ public final class InferenceClient implements AutoCloseable {
      * @throws IllegalStateException if none of the client's providers is a pool
      */
     public Embeddings embed(String model, List<String> texts, RetrievalOptions options) {
-        return new BulkCall(dispatcher, policy, bulkPolicy, model, texts, options).embed();
+        return new BulkCall(dispatcher, policy(), model, texts, options).embed();
     }
 
     /**
@@ -145,14 +222,15 @@ public final class InferenceClient implements AutoCloseable {
      */
     public List<RankedDocument> rerank(
             String model, String query, List<String> documents, RetrievalOptions options) {
-        return new BulkCall(dispatcher, policy, bulkPolicy, model, documents, options)
+        return new BulkCall(dispatcher, policy(), model, documents, options)
                 .rerank(Objects.requireNonNull(query, "query"));
     }
 
     /** Sends a request and returns a stream from which the caller pulls the completion. */
     public TokenStream stream(InferenceRequest request) {
         long seed = ThreadLocalRandom.current().nextLong();
-        return new TokenStream(request, request.options().seed().orElse(seed), dispatcher, policy);
+        return new TokenStream(
+                request, request.options().seed().orElse(seed), dispatcher, policy());
     }
 
     /**
@@ -369,10 +447,10 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
-         * Sets the retry and failover policy. Default: {@link Policy#FALLBACK}, or {@link
-         * Policy#ONCE} for a pool alone. Without a policy, an embedding or rerank call of several
-         * batches retries each batch four times and waits up to two minutes for it, which outlasts
-         * a per-minute rate limit.
+         * Sets the retry and failover policy. A pool alone defaults to {@link Policy#PATIENT}, with
+         * only two retries until it has answered once, so that a wrong address is reported quickly.
+         * Other providers default to {@link Policy#FALLBACK}; beside a pool, with as long a wait
+         * for limits as {@code PATIENT} has.
          */
         public Builder policy(Policy value) {
             policy = Optional.of(value);
@@ -410,11 +488,8 @@ public final class InferenceClient implements AutoCloseable {
                 }
             }
             all.addAll(fallbacks);
-            boolean poolAlone = providers.isEmpty() && fallbacks.isEmpty();
             return new InferenceClient(
-                    new Dispatcher(all, listener, time, fallbackAfter),
-                    policy.orElse(poolAlone ? Policy.ONCE : Policy.FALLBACK),
-                    policy.orElse(BulkCall.DEFAULT_POLICY));
+                    new Dispatcher(all, listener, time, fallbackAfter), policy.orElse(null));
         }
     }
 }

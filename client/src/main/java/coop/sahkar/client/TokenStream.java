@@ -26,6 +26,8 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     static final Failure CANCELLED =
             Failure.of(FailureKind.CANCELLED, "The generation was cancelled.");
 
+    private static final Failure OUTAGE = Failure.of(FailureKind.OVERLOAD, "A worker is missing.");
+
     private final InferenceRequest request;
     private final long seed;
     private final Dispatcher dispatcher;
@@ -240,7 +242,8 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                         accumulator.text().toString(),
                         maxTokens,
                         seed,
-                        loop.timeLeft()));
+                        loop.timeLeft()),
+                () -> loop.hasAlternative(begun, OUTAGE));
     }
 
     private void notifyListeners(Attempt.Update update) {

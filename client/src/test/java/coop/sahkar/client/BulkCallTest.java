@@ -82,13 +82,13 @@ class BulkCallTest {
     }
 
     @Test
-    void byDefaultASingleBatchStillFailsAtOnce() {
+    void byDefaultASingleBatchWaitsToo() {
         faults.put(0, rateLimited(MINUTE));
+
         try (InferenceClient client = builder().build()) {
-            InferenceException failure = failure(() -> client.embed("e", "0"));
-            assertThat(failure.retryAfter()).contains(MINUTE);
-            assertThat(failure.partialEmbeddings()).isEmpty();
-            assertThat(waits).isEmpty();
+            assertInOrder(
+                    client.embedAsync("e", texts(2), RetrievalOptions.DEFAULT).join().vectors(), 2);
+            assertThat(waits).containsExactly(MINUTE);
         }
     }
 
@@ -111,7 +111,7 @@ class BulkCallTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"ONCE, 1, 2", "FALLBACK, 1, 4", "FALLBACK, 11, 2", "default, 3600, 2"})
+    @CsvSource({"ONCE, 1, 2", "FALLBACK, 4, 4", "FALLBACK, 11, 2", "default, 3600, 2"})
     void aFailedCallCanBeContinued(String policy, int retrySeconds, int sent) throws IOException {
         IntStream.range(1, sent)
                 .forEach(n -> faults.put(n, rateLimited(Duration.ofSeconds(retrySeconds))));

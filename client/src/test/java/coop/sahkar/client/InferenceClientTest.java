@@ -532,6 +532,7 @@ class InferenceClientTest {
     private static InferenceClient connect(String... addresses) {
         return InferenceClient.builder()
                 .addresses(List.of(addresses))
+                .policy(Policy.ONCE)
                 .time(TestDefaults.TIME)
                 .build();
     }

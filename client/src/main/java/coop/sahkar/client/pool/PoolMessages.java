@@ -223,11 +223,7 @@ final class PoolMessages {
                 problem.retryAfterMillis() == 0
                         ? Optional.empty()
                         : Optional.of(Duration.ofMillis(problem.retryAfterMillis()));
-        // The pool has already tried other routes; a retry only helps if it is overloaded or
-        // rate-limited.
-        boolean retryable =
-                problem.kind() == Problem.Kind.OVERLOADED
-                        || problem.kind() == Problem.Kind.RATE_LIMITED;
+        boolean retryable = kind.passes() || problem.kind() == Problem.Kind.NOT_LEADER;
         return new Failure(
                 kind,
                 problem.message(),

@@ -312,8 +312,16 @@ public final class PoolProvider implements Provider {
 
     @Override
     public Answer ask(Call call) {
+        return ask(call, false);
+    }
+
+    /**
+     * Like {@link #ask(Call)}; with a fallback, the request does not wait for a worker's restart.
+     */
+    @Internal
+    public Answer ask(Call call, boolean hasFallback) {
         try {
-            return new PoolResponse(call, ring, time);
+            return new PoolResponse(call, hasFallback, ring, time);
         } catch (InferenceException refused) {
             return new Refused(PoolImages.refusal(String.valueOf(refused.getMessage())));
         }

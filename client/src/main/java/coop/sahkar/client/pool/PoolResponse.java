@@ -66,8 +66,12 @@ final class PoolResponse implements Answer {
     private int promptTokens;
     private Optional<Progress> latestProgress = Optional.empty();
 
-    PoolResponse(Call call, CoordinatorRing ring, Time time) {
-        this.request = PoolMessages.toMessage(call).toBuilder().setHeartbeats(true).build();
+    PoolResponse(Call call, boolean hasFallback, CoordinatorRing ring, Time time) {
+        this.request =
+                PoolMessages.toMessage(call).toBuilder()
+                        .setHeartbeats(true)
+                        .setHasFallback(hasFallback)
+                        .build();
         this.deadline =
                 call.timeLeft()
                         .map(left -> Deadline.after(left.toMillis(), TimeUnit.MILLISECONDS))

@@ -20,6 +20,9 @@ import java.util.stream.Stream;
 
 /** Converts sampling options to protobuf, and logprobs from it. */
 final class PoolSampling {
+    private static final FieldDescriptor FLEX =
+            GenerateRequest.getDescriptor().findFieldByNumber(GenerateRequest.FLEX_FIELD_NUMBER);
+
     /** The protobuf field of each parameter of {@link coop.sahkar.client.ExtendedOptions}. */
     static final Map<String, FieldDescriptor> EXTENDED_FIELDS = extendedFields();
 
@@ -40,6 +43,7 @@ final class PoolSampling {
         ReasoningBudget.getDescriptor().getFields().stream()
                 .filter(field -> Set.of("tokens", "message").contains(field.getName()))
                 .forEach(field -> fields.put("reasoning_budget_" + field.getName(), field));
+        fields.put("service_tier", FLEX);
         return Map.copyOf(fields);
     }
 
@@ -66,7 +70,11 @@ final class PoolSampling {
                 .parameters()
                 .forEach((name, value) -> {
                     FieldDescriptor field = Objects.requireNonNull(EXTENDED_FIELDS.get(name));
-                    ownerOf(field, request).setField(field, value);
+                    if (field.equals(FLEX)) {
+                        request.setFlex(true);
+                    } else {
+                        ownerOf(field, request).setField(field, value);
+                    }
                 });
     }
 

@@ -1,6 +1,8 @@
 package coop.sahkar.client.routing;
 
 import coop.sahkar.client.provider.Failure;
+import coop.sahkar.client.provider.FailureKind;
+import coop.sahkar.proto.Problem;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -23,7 +25,22 @@ public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
      * @param failure why it failed
      * @param againAtMillis when this request may be retried with the same candidate
      */
-    public record Miss(Candidate candidate, Failure failure, long againAtMillis) {}
+    public record Miss(Candidate candidate, Failure failure, long againAtMillis) {
+        /** True if the provider works, and has said when it has capacity for the caller again. */
+        boolean isLimit() {
+            return failure.retryAfter().filter(delay -> !delay.isZero()).isPresent()
+                    && (failure.kind() == FailureKind.RATE
+                            || failure.problem().equals(Optional.of(Problem.Kind.OVERLOADED)));
+        }
+    }
+
+    /** True if a pool has tried all its routes, so that only a worker's return can help. */
+    static boolean isOutage(Failure failure) {
+        return failure.problem()
+                .filter(kind ->
+                        kind != Problem.Kind.OVERLOADED && kind != Problem.Kind.RATE_LIMITED)
+                .isPresent();
+    }
 
     public Course {
         missed = List.copyOf(missed);
@@ -41,8 +58,8 @@ public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
                 (long)
                         ((policy.backoff().toMillis() << Math.min(previousFailures, 10))
                                 * (0.5 + jitter));
-        long retryAtMillis =
-                nowMillis + failure.retryAfter().map(r -> r.toMillis()).orElse(backoff);
+        long stated = failure.retryAfter().map(r -> r.toMillis()).orElse(backoff);
+        long retryAtMillis = nowMillis + (isOutage(failure) ? Math.max(stated, backoff) : stated);
         List<Miss> updated = new ArrayList<>(missed);
         updated.add(new Miss(candidate, failure, retryAtMillis));
         return new Course(updated, delivered, waitedMillis);
@@ -69,14 +86,22 @@ public record Course(List<Miss> missed, boolean delivered, long waitedMillis) {
                 .reduce((earlier, later) -> later);
     }
 
-    int failureCount(Candidate.Pair pair) {
+    int attemptCount(Candidate.Pair pair) {
         return (int) missed.stream().filter(m -> m.candidate.pair().equals(pair)).count();
+    }
+
+    /** Counts the failed attempts that use up retries. */
+    int failureCount(Candidate.Pair pair) {
+        return (int)
+                missed.stream()
+                        .filter(m -> m.candidate.pair().equals(pair) && !m.isLimit())
+                        .count();
     }
 
     /** Returns the longest context length that this request has exceeded; 0 if none. */
     int longestExceededContext() {
         return missed.stream()
-                .filter(m -> m.failure.kind() == coop.sahkar.client.provider.FailureKind.CONTEXT)
+                .filter(m -> m.failure.kind() == FailureKind.CONTEXT)
                 .mapToInt(m -> Math.max(1, m.candidate.offer().contextTokens()))
                 .max()
                 .orElse(0);

@@ -6,7 +6,8 @@ import java.time.Duration;
  * Controls how a client selects providers, retries and fails over.
  *
  * @param preference the order in which eligible providers are tried
- * @param retries the maximum number of retries per provider and request, for retryable failures
+ * @param retries the maximum number of retries per provider and request, for retryable failures; a
+ *     wait that the provider states for a rate limit or a full queue is not counted
  * @param backoff the delay before the first retry; doubled each time, with jitter
  * @param waitAtMost the maximum total time that a request waits for providers in cooldown or at
  *     their limits
@@ -50,7 +51,22 @@ public record Policy(
                     false,
                     false);
 
-    /** A single attempt without cooldowns; for a pool alone, which reroutes internally. */
+    /**
+     * Waits up to ten minutes for rate limits and full queues, and retries for about a minute in an
+     * outage; for a pool alone.
+     */
+    public static final Policy PATIENT =
+            new Policy(
+                    Preference.ORDER,
+                    8,
+                    Duration.ofMillis(250),
+                    Duration.ofMinutes(10),
+                    1_000,
+                    false,
+                    false,
+                    false);
+
+    /** A single attempt without cooldowns. */
     public static final Policy ONCE =
             new Policy(
                     Preference.ORDER,
@@ -85,14 +101,14 @@ public record Policy(
                 mayContinue);
     }
 
-    /** Returns a copy with this many retries; {@link #attemptsAtMost} still limits the attempts. */
+    /** Returns a copy with this many retries, and at least the attempts that they need. */
     public Policy retries(int count) {
         return new Policy(
                 preference,
                 count,
                 backoff,
                 waitAtMost,
-                attemptsAtMost,
+                (int) Math.min(Integer.MAX_VALUE, Math.max(attemptsAtMost, count + 1L)),
                 rests,
                 mayTrain,
                 mayContinue);

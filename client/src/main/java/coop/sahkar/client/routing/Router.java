@@ -128,7 +128,10 @@ public final class Router {
     private static Optional<Availability> quickRetry(
             List<Availability> availabilities, Course history, Policy policy, long nowMillis) {
         return history.last()
-                .filter(m -> m.failure().kind().isBlip() && !history.delivered())
+                .filter(m -> m.failure().kind().isBlip() && !Course.isOutage(m.failure()))
+                .filter(m ->
+                        !history.delivered()
+                                && history.attemptCount(m.candidate().pair()) <= policy.retries())
                 .flatMap(m ->
                         availabilities.stream()
                                 .filter(v -> v.candidate.equals(m.candidate()) && !v.isNever())
@@ -252,6 +255,7 @@ public final class Router {
         Optional<Miss> lastFailure = history.last(candidate.pair());
         if (lastFailure.isPresent()
                 && (!lastFailure.get().failure().again()
+                        || policy.retries() == 0
                         || history.failureCount(candidate.pair()) > policy.retries())) {
             return "failed";
         }

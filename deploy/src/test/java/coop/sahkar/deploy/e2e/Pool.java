@@ -360,6 +360,7 @@ abstract class Pool implements AutoCloseable {
 
     static InferenceClient client(List<String> addresses, String key) {
         return InferenceClient.builder()
+                .policy(coop.sahkar.client.routing.Policy.ONCE)
                 .addresses(addresses)
                 .key(key)
                 .time(TestDefaults.TIME)

@@ -6,6 +6,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.Remembered;
 import coop.sahkar.deploy.cli.support.Remembered.Store;
@@ -365,6 +366,7 @@ public class PoolOptions {
         String scheme = transport().isPubliclyTrusted() ? "https://" : "";
         InferenceClient.Builder builder =
                 InferenceClient.builder()
+                        .policy(Policy.ONCE)
                         .addresses(addresses().stream().map(address -> scheme + address).toList());
         try {
             return caFile().map(builder::authority).orElse(builder).key(keyOrSaved(key)).build();

@@ -521,6 +521,7 @@ public final class DemoPool implements AutoCloseable {
     /** Creates a client for this pool, with the pool's timeout factor. */
     public InferenceClient client() {
         return InferenceClient.builder()
+                .policy(coop.sahkar.client.routing.Policy.ONCE)
                 .addresses(List.of(address()))
                 .time(coordinator.time())
                 .build();
