@@ -6,9 +6,11 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.governance.reply.ReplyJson;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -53,6 +55,8 @@ class PreemptionIT {
             await("the workers to report").until(() -> reusedRows(pool) > reusedBefore);
 
             await().until(pool::idle);
+            assertAChatPausesAJob(pool, scratch, baseline, threads);
+
             pool.slowLinks();
             Future<List<String>> texts =
                     threads.submit(() ->
@@ -92,6 +96,41 @@ class PreemptionIT {
         await("all to run at once").until(() -> sessions(pool) == requests.size());
         pool.restoreLinks();
         assertThat(texts.get()).allMatch(text -> text.startsWith(texts.resultNow().getLast()));
+        await().until(pool::idle);
+    }
+
+    private static void assertAChatPausesAJob(
+            TestPool pool, Path scratch, String baseline, ExecutorService threads)
+            throws Exception {
+        InferenceRequest chat = Questions.steady(pool.model());
+        Path file =
+                Files.write(
+                        scratch.resolve("job.txt"), Collections.nCopies(AGENTS, Questions.STEADY));
+        pool.slowLinks();
+        Future<?> job =
+                threads.submit(() ->
+                        pool.run(
+                                "batch",
+                                file.toString(),
+                                "--temperature",
+                                "0",
+                                "--max-tokens",
+                                String.valueOf(chat.options().maxTokens())));
+        await("the job to start").until(() -> sessions(pool) > 1);
+        Future<String> answer = threads.submit(() -> pool.client().complete(chat).text());
+        await("the chat to run alone").until(() -> sessions(pool) == 1);
+        pool.restoreLinks();
+
+        assertThat(answer.get()).isEqualTo(baseline);
+        job.get();
+        assertThat(Files.readAllLines(scratch.resolve("job.results.jsonl")))
+                .map(line ->
+                        ReplyJson.MAPPER
+                                .readTree(line)
+                                .at("/response/body/choices/0/message/content")
+                                .asString())
+                .hasSize(AGENTS)
+                .containsOnly(baseline);
         await().until(pool::idle);
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.admin.StatusCommand;
 import coop.sahkar.deploy.cli.admin.UsageCommand;
 import coop.sahkar.deploy.cli.admin.VoteCommand;
 import coop.sahkar.deploy.cli.admin.WorkersCommand;
+import coop.sahkar.deploy.cli.batch.BatchCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
 import coop.sahkar.deploy.cli.help.CompletionCommand;
 import coop.sahkar.deploy.cli.install.LlamaCommand;
@@ -62,6 +63,7 @@ final class CommandGroups {
                                     entry("join", JoinCommand.class),
                                     entry("chat", ChatCommand.class),
                                     entry("complete", CompleteCommand.class),
+                                    entry("batch", BatchCommand.class),
                                     entry("models", ModelsCommand.class),
                                     entry("providers", ProvidersCommand.class))),
                     new Group(

@@ -230,16 +230,29 @@ public final class PoolHttp {
         }
     }
 
+    WebClient newClient() {
+        return new WebClient(PROXIES, tls, CONNECT_TIMEOUT);
+    }
+
     private JsonNode send(String method, String path, @Nullable Map<String, ?> body) {
         StringBuilder problems = new StringBuilder();
         IOException last = null;
-        try (WebClient web = new WebClient(PROXIES, tls, CONNECT_TIMEOUT)) {
+        try (WebClient web = newClient()) {
             for (String address : addresses) {
                 try {
                     return read(
                             address,
                             sendToAnyServer(
-                                    web, address, request(web, address, method, path, body)));
+                                    web,
+                                    address,
+                                    request(web, address, path)
+                                            .method(
+                                                    method,
+                                                    body == null
+                                                            ? BodyPublishers.noBody()
+                                                            : BodyPublishers.ofString(
+                                                                    Json.write(body)))
+                                            .build()));
                 } catch (IOException e) {
                     last = e;
                     problems.append(diagnosis.apply(address, e)).append(' ');
@@ -259,8 +272,7 @@ public final class PoolHttp {
      * The JDK connects only to a name's first address, but a pool's name has one for each
      * coordinator. A pinned CA verifies the others without the name.
      */
-    private HttpResponse<InputStream> sendToAnyServer(
-            WebClient web, String address, HttpRequest request)
+    HttpResponse<InputStream> sendToAnyServer(WebClient web, String address, HttpRequest request)
             throws IOException, InterruptedException {
         try {
             return web.httpClient().send(request, BodyHandlers.ofInputStream());
@@ -307,12 +319,7 @@ public final class PoolHttp {
                 || e instanceof SSLHandshakeException;
     }
 
-    private HttpRequest request(
-            WebClient web,
-            String address,
-            String method,
-            String path,
-            @Nullable Map<String, ?> body) {
+    HttpRequest.Builder request(WebClient web, String address, String path) {
         try {
             HttpRequest.Builder request =
                     web.newRequest(
@@ -321,15 +328,9 @@ public final class PoolHttp {
                                                     + address
                                                     + path))
                             .timeout(REQUEST_TIMEOUT)
-                            .header("content-type", "application/json")
-                            .method(
-                                    method,
-                                    body == null
-                                            ? BodyPublishers.noBody()
-                                            : BodyPublishers.ofString(Json.write(body)));
+                            .header("content-type", "application/json");
             String key = keys.apply(address);
-            return (key.isEmpty() ? request : request.header("authorization", "Bearer " + key))
-                    .build();
+            return key.isEmpty() ? request : request.header("authorization", "Bearer " + key);
         } catch (IllegalArgumentException _) {
             // The exception's message would quote the key.
             throw new CommandFailure(
