@@ -481,6 +481,11 @@ public final class StageCore {
         }
     }
 
+    /** Hands all idle-only work back to its gateways. */
+    void preemptFlex() {
+        table.flexSessions().forEach(this::preempt);
+    }
+
     /** Stops accepting new sessions; cached ones may continue. */
     public void drain() {
         admission.drain();
@@ -828,7 +833,7 @@ public final class StageCore {
     /** Clears the stage of idle-only work, for a session of the other kind. */
     private void preemptFlexFor(Ticket ticket) {
         if (!ticket.kv().flex()) {
-            table.flexSessions().forEach(this::preempt);
+            preemptFlex();
         }
     }
 

@@ -23,7 +23,9 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -66,6 +68,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private final ArrayDeque<EngineEvent> pending = new ArrayDeque<>();
 
     private @Nullable ShardCache cache;
+    private Set<StageMetrics> workerStages = ConcurrentHashMap.newKeySet();
     private volatile EngineState state = EngineState.LOADING;
 
     /**
@@ -107,6 +110,17 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
      */
     public void useCache(ShardCache shardCache) {
         cache = shardCache;
+    }
+
+    /**
+     * Makes the engine give up idle-only work while any stage of its worker has other sessions.
+     * Call it before the launch.
+     *
+     * @param stages a thread-safe set that the worker's engines share; each is in it while it
+     *     serves
+     */
+    public void shareComputeWith(Set<StageMetrics> stages) {
+        workerStages = stages;
     }
 
     /** Starts the thread, which loads the shard and then serves it. Call only once. */
@@ -247,11 +261,13 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             Problem.Kind.WORKER_LOST,
                             "The worker has stopped serving " + name + ". Try again.");
             try {
+                workerStages.add(meter);
                 loop(core, executor);
             } catch (RuntimeException | Error e) {
                 core.table().detachDisk();
                 throw e;
             } finally {
+                workerStages.remove(meter);
                 failAll(core, stopped);
             }
         }
@@ -278,6 +294,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 lastTickNanos = now;
                 core.tick();
                 meter.markIdle(); // an eviction to disk marks the engine busy
+            }
+            if (workerStages.stream().anyMatch(StageMetrics::hasStandardSessions)) {
+                core.preemptFlex();
             }
             core.speculate();
             computed = core.hasWork();

@@ -20,6 +20,7 @@ import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.EngineState;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.llama.binding.StageOptions;
 import coop.sahkar.worker.prompt.ChatTemplate;
@@ -40,8 +41,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
@@ -75,6 +78,7 @@ public final class ShardHost implements AutoCloseable {
     private static final Duration BUSY_SCRUB_INTERVAL = Duration.ofDays(7);
     private static final List<ChatTurn> WARM_UP_CHAT = List.of(new ChatTurn("user", "Hello"));
 
+    private final Set<StageMetrics> servingStages = ConcurrentHashMap.newKeySet();
     private final HostOptions options;
     private final HostPorts ports;
     private final ShardFetcher fetcher;
@@ -533,6 +537,7 @@ public final class ShardHost implements AutoCloseable {
                         (state, reason) -> onEngineStateChanged(shard, state, reason),
                         ports.rerouting(),
                         time);
+        engine.shareComputeWith(servingStages);
         engine.useCache(ports.cache().shard(shard.key()));
         shard.engine = engine;
         engine.launch();

@@ -577,6 +577,7 @@ public final class SessionTable {
         meter.kvReserved.set(reserved);
         meter.sessions.set(sessions.size());
         List<StageSession> flex = flexSessions();
+        meter.standardSessions = sessions.size() - flex.size();
         meter.flex =
                 new StageStats.Flex(
                         flex.size(),

@@ -61,6 +61,7 @@ public final class StageMetrics {
     public final AtomicInteger awaitedSessions = new AtomicInteger();
 
     final AtomicInteger kvReserved = new AtomicInteger();
+    volatile int standardSessions;
     volatile StageStats.Flex flex = new StageStats.Flex(0, 0, 0);
     final AtomicInteger cachedSessions = new AtomicInteger();
     final AtomicInteger cachedCells = new AtomicInteger();
@@ -258,6 +259,11 @@ public final class StageMetrics {
             slowestSinceNanos = nowNanos;
         }
         slowestNanos = Math.max(slowestNanos, nanos);
+    }
+
+    /** True if the stage has a session that is not idle-only work. */
+    public boolean hasStandardSessions() {
+        return standardSessions > 0;
     }
 
     public StageStats snapshot(int kvCells, int queuedRows, long nowNanos) {
