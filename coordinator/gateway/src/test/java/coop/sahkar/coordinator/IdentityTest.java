@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.state.command.Actor;
@@ -15,7 +16,6 @@ import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeFolder;
-import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
@@ -419,7 +419,7 @@ class IdentityTest extends TlsCoordinatorTest {
         Thread.startVirtualThread(disconnected);
         await().pollInterval(Duration.ofMillis(500))
                 .until(() -> {
-                    time.jump(Duration.ofMillis(time.stretch(NodeTls.HANDSHAKE_MILLIS)));
+                    time.jump(Duration.ofMillis(time.stretch(GatewayLimits.HANDSHAKE_MILLIS)));
                     return disconnected.isDone();
                 });
         disconnected.get();

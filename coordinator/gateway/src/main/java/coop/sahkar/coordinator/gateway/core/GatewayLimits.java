@@ -105,6 +105,9 @@ public final class GatewayLimits {
     /** A connection with no request, or with incomplete request headers, is closed after this. */
     public static final long IDLE_TIMEOUT_MILLIS = 150_000;
 
+    /** The handshakes of a client that opens many connections share the CPU, and all end late. */
+    public static final long HANDSHAKE_MILLIS = 20_000;
+
     /** A request body must arrive in full within this, plus the time for its size. */
     public static final long BODY_TIMEOUT_MILLIS = 30_000;
 

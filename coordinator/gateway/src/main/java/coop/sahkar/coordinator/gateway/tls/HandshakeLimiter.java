@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.gateway.tls;
 
 import coop.sahkar.coordinator.common.ClientAddresses;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
-import coop.sahkar.proto.tls.NodeTls;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
@@ -59,7 +59,7 @@ public final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
                     time.timer()
                             .schedule(
                                     () -> ctx.executor().execute(() -> onTimeout(ctx)),
-                                    time.stretch(NodeTls.HANDSHAKE_MILLIS),
+                                    time.stretch(GatewayLimits.HANDSHAKE_MILLIS),
                                     TimeUnit.MILLISECONDS);
         }
 

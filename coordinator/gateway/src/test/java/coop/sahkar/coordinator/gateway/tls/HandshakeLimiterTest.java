@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.gateway.tls;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.tls.HalfOpen;
-import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.testing.ManualTime;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
@@ -28,7 +28,7 @@ class HandshakeLimiterTest {
 
     @Test
     void anUnfinishedHandshakeIsClosedAtTheTimeout() {
-        advance(3 * NodeTls.HANDSHAKE_MILLIS - 1);
+        advance(3 * GatewayLimits.HANDSHAKE_MILLIS - 1);
         assertThat(channel.isOpen()).isTrue();
         advance(1);
         assertThat(channel.isOpen()).isFalse();
@@ -38,7 +38,7 @@ class HandshakeLimiterTest {
     @Test
     void aFinishedHandshakeCancelsTheTimeout() {
         channel.pipeline().fireUserEventTriggered(SslHandshakeCompletionEvent.SUCCESS);
-        advance(3 * NodeTls.HANDSHAKE_MILLIS);
+        advance(3 * GatewayLimits.HANDSHAKE_MILLIS);
         assertThat(channel.isOpen()).isTrue();
         assertThat(refusals).hasValue(0);
     }
