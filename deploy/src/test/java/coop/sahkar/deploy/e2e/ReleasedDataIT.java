@@ -589,6 +589,16 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format18KeepsHowMuchFlexCounts() throws IOException {
+        var _ = restore("18/backup");
+
+        withLog((address, log) -> {
+            assertThat(log.state().accounts().access().flexPercent()).isEqualTo(25);
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
     /** Format 3 predates the record and lockdowns. */
     @ParameterizedTest
     @CsvSource({"3/backup, false", "15/backup, true"})
