@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 /**
  * Ten keys send ten times as many requests as they may, to three coordinators in turn. The clock is
  * paused and moves only between rounds, so every count and every {@code Retry-After} is exact.
+ * Queues are off, so that the excess is refused.
  */
 @StricterInCampaign
 @SystemStage
@@ -46,7 +47,11 @@ class LimitsIT extends WithPool {
         empty.addCoordinator("c3");
         empty.serve(1);
         empty.run(
-                "policy", "set", "anonymous=off", "tiers.member.requests_per_minute=" + PER_MINUTE);
+                "policy",
+                "set",
+                "anonymous=off",
+                "pool.max_waiting_generations=0",
+                "tiers.member.requests_per_minute=" + PER_MINUTE);
         gateways = empty.gateways().stream().map(Http::new).toList();
         empty.time().pause();
     }

@@ -81,6 +81,7 @@ class PrivacyIT {
                 JSON.createObjectNode().put("model", pool.model()).put("prompt", QUESTION);
         assertThat(post(pool, key, "/api/generate", plain.toString()).statusCode()).isEqualTo(200);
         assertThat(pool.run("usage")).contains("asha", "member");
+        pool.run("policy", "set", "pool.max_waiting_generations=0"); // to refuse at the limit
         HttpResponse<String> last = chat(pool, key, "");
         for (int i = 0; i < 40 && last.statusCode() == 200; i++) {
             last = chat(pool, key, "");

@@ -3,12 +3,14 @@ package coop.sahkar.worker.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
+import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.RouteProvider;
@@ -30,11 +32,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -55,6 +59,8 @@ class StageEngineTest {
     private final Map<String, ExecutorService> wires = new ConcurrentHashMap<>();
     private final List<String> states = new CopyOnWriteArrayList<>();
     private final List<ProbeResponse> probeReplies = new CopyOnWriteArrayList<>();
+
+    private final Set<StageMetrics> workerStages = ConcurrentHashMap.newKeySet();
 
     @AfterEach
     void closeAll() {
@@ -80,6 +86,7 @@ class StageEngineTest {
                         time);
         stages.put(id, stage);
         engines.put(id, engine);
+        engine.shareComputeWith(workerStages);
         engine.launch();
         return engine;
     }
@@ -154,6 +161,38 @@ class StageEngineTest {
         assertThat(stats.hops()).isPositive();
         assertThat(stats.kvCells()).isEqualTo(2000);
         assertThat(stats.kvReserved()).isZero();
+    }
+
+    @Test
+    void aSessionOnOneStageOfAWorkerPausesFlexOnTheOthers() {
+        List<RouteStage> route = Routes.even(1);
+        List<RouteStage> spare = SpareRouting.spares(route, 1);
+        StageEngine busy = ring(1, EngineLimits.DEFAULT);
+        StageEngine other = engine(spare.getFirst(), EngineLimits.DEFAULT);
+        Semaphore batches = new Semaphore(0);
+        stage().beforeCompute = batches::acquireUninterruptibly;
+        RecordingSink job = new RecordingSink();
+        var flex = Routes.withKv(Routes.ticket(2, 1, spare, 120), new KvTerms(1, 1, 0, true));
+        try {
+            assertThat(
+                            busy.start(
+                                    Routes.start(
+                                            Routes.ticket(1, 1, route, 120),
+                                            1,
+                                            Routes.prompt(5, 1),
+                                            30,
+                                            new RecordingSink())))
+                    .isTrue();
+            soon().until(batches::hasQueuedThreads);
+
+            assertThat(other.start(Routes.start(flex, 2, Routes.prompt(5, 2), 30, job))).isTrue();
+
+            awaitEnd(job);
+            assertThat(job.tokens).isEmpty();
+            assertThat(other.stats().preemptions()).isOne();
+        } finally {
+            batches.release(Integer.MAX_VALUE);
+        }
     }
 
     @Test

@@ -159,7 +159,8 @@ record HttpAccessInterceptor(Requesters requesters, Forwarder forwarder)
         if (context.path().startsWith("/api/")) {
             return OllamaModels.unsupported();
         }
-        if (context.path().matches("/v1/(messages/)?(batches|files)(/.*)?")) {
+        if (Stream.of("/v1/batches", "/v1/files", "/v1/messages/batches")
+                .anyMatch(context.path()::startsWith)) {
             return ApiDialect.of(context.path())
                     .httpError(
                             404,

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.command.Command;
@@ -30,7 +31,7 @@ class JobsTest {
 
     private final GatewayFixture fixture = SERVER.get();
     private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("fine"));
-    private final String key = key("asha");
+    private final String key = key(fixture, "asha");
 
     @BeforeEach
     void limits() {
@@ -44,17 +45,36 @@ class JobsTest {
         assertThat(status(send(key, PLAIN))).isEqualTo(200);
         CompletableFuture<HttpResponse<String>> second = send(key, PLAIN);
         awaitMetric("throttled", 1);
-        Caller.Streaming third = fixture.caller.stream(request(key, PLAIN));
+        CompletableFuture<HttpResponse<String>> third = send(key, PLAIN);
         awaitMetric("throttled", 2);
 
         assertThat(Caller.result(send(key, PLAIN)).body()).contains("per minute", "queue is full");
         assertThat(status(send(key, GatewayFixture.chat(",\"stream\":true")))).isEqualTo(429);
         fixture.advanceUntil(62_000, second::isDone);
         assertThat(Caller.result(second).body()).contains("fine");
-        fixture.advanceUntil(0, () -> !third.lines().isEmpty());
-        assertThat(third.lines()).as("keep-alives").containsOnly("");
-        fixture.advanceUntil(62_000, third.response()::isDone);
-        assertThat(third.allLines().getLast()).contains("fine");
+        assertThat(third).isNotDone();
+        fixture.advanceUntil(62_000, third::isDone);
+        assertThat(Caller.result(third).body()).contains("fine");
+    }
+
+    @Test
+    void aLongWaitIsKeptAlive() {
+        try (GatewayFixture own = new GatewayFixture(GatewayFixture.OPTIONS, 1)) {
+            own.head("a", ScriptedHead.replying("fine"));
+            own.pool.maxWaiting = 2;
+            own.pool.set("tiers.member.requests_per_minute", 1);
+            HttpRequest request = request(own, key(own, "asha"), PLAIN);
+            assertThat(own.caller.send(request).status()).isEqualTo(200);
+            Caller.Streaming waiting = own.caller.stream(request);
+            await().until(() ->
+                    own.caller.get("/metrics").body().contains("generations_throttled 1"));
+
+            own.advanceUntil(
+                    GatewayLimits.BUFFERED_HEADERS_MILLIS, () -> !waiting.lines().isEmpty());
+            assertThat(waiting.lines()).containsOnly("");
+            own.advanceUntil(20_000, waiting.response()::isDone);
+            assertThat(waiting.allLines().getLast()).contains("fine");
+        }
     }
 
     @Test
@@ -120,7 +140,7 @@ class JobsTest {
         assertThat(fixture.pool.selections).hasSize(selected);
 
         head.setScript(ScriptedHead.replying("fine"));
-        assertThat(status(send(key("bela"), PLAIN))).isEqualTo(200);
+        assertThat(status(send(key(fixture, "bela"), PLAIN))).isEqualTo(200);
         fixture.jump(2L * fixture.pool.waitMillis);
         head.calls.getFirst().finished(FinishReason.FINISH_REASON_STOP, 0);
 
@@ -135,7 +155,7 @@ class JobsTest {
         assertThat(reply.body()).contains("sahkar batch FILE");
     }
 
-    private String key(String account) {
+    private static String key(GatewayFixture fixture, String account) {
         return fixture.caller
                 .send("POST", "/v1/keys", ScriptedPool.HOST_KEY, Map.of("account", account))
                 .json()
@@ -143,7 +163,7 @@ class JobsTest {
                 .asString();
     }
 
-    private HttpRequest request(String apiKey, String body) {
+    private static HttpRequest request(GatewayFixture fixture, String apiKey, String body) {
         return HttpRequest.newBuilder(fixture.caller.postRequest(CHAT, body), (_, _) -> true)
                 .header("authorization", "Bearer " + apiKey)
                 .build();
@@ -152,7 +172,7 @@ class JobsTest {
     private CompletableFuture<HttpResponse<String>> send(String apiKey, String body) {
         return fixture.caller
                 .http()
-                .sendAsync(request(apiKey, body), HttpResponse.BodyHandlers.ofString());
+                .sendAsync(request(fixture, apiKey, body), HttpResponse.BodyHandlers.ofString());
     }
 
     private static int status(CompletableFuture<HttpResponse<String>> response) {

@@ -96,7 +96,9 @@ class SharedLimitsTest {
         var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
         accountService.changePolicy(
                 operator,
-                List.of(new Setting("tiers.member.requests_per_minute", "12")),
+                List.of(
+                        new Setting("tiers.member.requests_per_minute", "12"),
+                        new Setting("pool.max_waiting_generations", "0")),
                 List.of());
         awaitLeaderConnections();
         String key =
