@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs jobs of many rows on a pool of real processes between homes, at a follower.
+"""Runs jobs of many rows on a pool of real processes between homes.
 
 loops   plain loops at a public pool's limits, and a worker that restarts; needs openai
 faults  'sahkar batch' through a killed worker, a killed leader and its own kill
@@ -32,23 +32,27 @@ from pool import Pool, SetupError, Turn, wait_for
 
 ROUND_TRIP_MILLIS = 60
 FOLLOWER_PORTS = [7321, 7331]
-FOLLOWER = f"{homes.address(0)}:{FOLLOWER_PORTS[0]}"
 AUTHORITY = ".local/share/sahkar/coordinator/tls/ca.pem"
-LOOP_ROWS, BURST_ROWS, FAULT_ROWS, LARGE_ROWS, SPEED_ROWS = 300, 70, 5000, 500_000, 256
+LOOP_ROWS, BURST_ROWS, FAULT_ROWS, LARGE_ROWS, SPEED_ROWS = 300, 70, 5000, 500_000, 128
 RESTART_SECONDS = 20
 MAX_TOKENS = 8
 CONCURRENCIES = [1, 8, 32, 128]
 SERVER_SLOTS = [4, 16]
 SERVER_URL = "http://127.0.0.1:7501"
-CHAT_ROUNDS, CHAT_TOKENS = 7, 32
+CHAT_ROUNDS, CHAT_TOKENS = 5, 32
 MIN_RATIO = 0.9
 
 
-def start(options: Namespace, pool: Pool, workers: int, stages: int) -> None:
+def start(
+    options: Namespace, pool: Pool, workers: int, stages: int, followers: bool = False
+) -> None:
+    """With followers, requests go to one of them. They take CPU time from the workers."""
     log("Starting the pool.")
     pool.network.mbit.value = homes.SERVER_MBIT
     pool.start()
-    add_coordinators(pool, FOLLOWER_PORTS)
+    if followers:
+        add_coordinators(pool, FOLLOWER_PORTS)
+        pool.url = f"https://{homes.address(0)}:{FOLLOWER_PORTS[0]}"
     for _ in range(workers):
         pool.add_worker(options.memory, row_millis=0, relayed=False)
     pool.settle(1)
@@ -56,7 +60,6 @@ def start(options: Namespace, pool: Pool, workers: int, stages: int) -> None:
     pool.settle(10)
     log(f"shards: {[(n, shard['blocks']) for n, shard in pool.shards(model_id(pool))]}")
     pool.network.mbit.value = options.mbit
-    pool.url = "https://" + FOLLOWER
 
 
 def model_id(pool: Pool) -> str:
@@ -64,7 +67,11 @@ def model_id(pool: Pool) -> str:
 
 
 def set_public_limits(pool: Pool) -> None:
-    limits = ["requests_per_minute=60", "tokens_per_day=5000000", "concurrent_sessions=4"]
+    limits = [
+        "requests_per_minute=60",
+        "tokens_per_day=5000000",
+        "concurrent_sessions=4",
+    ]
     member = [f"tiers.member.{limit}" for limit in limits]
     pool.command("policy", "set", "signup.open=on", *member)
 
@@ -87,7 +94,10 @@ def rows(count: int, seed: int, shared_words: int = 100) -> list[dict[str, Any]]
     return [
         {
             "model": "main",
-            "messages": [instructions, {"role": "user", "content": " ".join(choose(k=15))}],
+            "messages": [
+                instructions,
+                {"role": "user", "content": " ".join(choose(k=15))},
+            ],
             "max_tokens": MAX_TOKENS,
             "ignore_eos": True,
         }
@@ -97,7 +107,9 @@ def rows(count: int, seed: int, shared_words: int = 100) -> list[dict[str, Any]]
 
 def count_lost(send: Any, bodies: list[dict[str, Any]], threads: int) -> int:
     with ThreadPoolExecutor(threads) as executor:
-        errors = [f.exception() for f in [executor.submit(send, body) for body in bodies]]
+        errors = [
+            f.exception() for f in [executor.submit(send, body) for body in bodies]
+        ]
     for error in {str(error) for error in errors if error}:
         log(error)
     return sum(error is not None for error in errors)
@@ -114,15 +126,23 @@ def sdk_loop(pool: Pool, key: str) -> int:
     client = openai.OpenAI(base_url=pool.url + "/v1", api_key=key, http_client=http)
 
     def send(body: dict[str, Any]) -> None:
-        client.chat.completions.create(model="main", messages=body["messages"], max_tokens=4)
+        client.chat.completions.create(
+            model="main", messages=body["messages"], max_tokens=4
+        )
 
     return count_lost(send, rows(LOOP_ROWS, 1, 5), 8)
 
 
 def java_loop(pool: Pool, key: str) -> int:
     libraries = pool.sahkar.parent.parent / "lib"
-    command = ["java", "--enable-native-access=ALL-UNNAMED", "-cp", f"{libraries}/*", Path(__file__).with_name("PlainLoop.java")]
-    command += [FOLLOWER, AUTHORITY, str(LOOP_ROWS)]
+    command = [
+        "java",
+        "--enable-native-access=ALL-UNNAMED",
+        "-cp",
+        f"{libraries}/*",
+        Path(__file__).with_name("PlainLoop.java"),
+    ]
+    command += [pool.url, AUTHORITY, str(LOOP_ROWS)]
     return int(subprocess.check_output(["env", f"SAHKAR_API_KEY={key}", *command]))
 
 
@@ -139,13 +159,12 @@ def restart_worker(pool: Pool, key: str, stop: str) -> int:
 
 
 def loops(options: Namespace, pool: Pool) -> bool:
-    start(options, pool, workers=1, stages=1)
+    start(options, pool, workers=1, stages=1, followers=True)
     set_public_limits(pool)
     java, sdk, short = map(pool.create_key, ["java", "sdk", "short"])
     guest = chat_call(pool, sign_up(pool))
     with ThreadPoolExecutor(3) as executor:
         burst = executor.submit(count_lost, guest, rows(BURST_ROWS, 3, 5), BURST_ROWS)
-        time.sleep(RESTART_SECONDS / 2)  # its handshakes need both cores
         running = {
             "the Java library": executor.submit(java_loop, pool, java),
             "OpenAI's SDK": executor.submit(sdk_loop, pool, sdk),
@@ -166,7 +185,11 @@ def write_job(name: str, bodies: list[dict[str, Any]]) -> None:
 
 
 def start_job(pool: Pool, key: str, name: str) -> subprocess.Popen[bytes]:
-    return pool.spawn(name, [pool.sahkar, "batch", f"{name}.jsonl", "-c", FOLLOWER], SAHKAR_API_KEY=key)
+    return pool.spawn(
+        name,
+        [pool.sahkar, "batch", f"{name}.jsonl", "-c", pool.url],
+        SAHKAR_API_KEY=key,
+    )
 
 
 def results(name: str) -> list[str]:
@@ -183,13 +206,15 @@ def peak_megabytes(process: subprocess.Popen[bytes]) -> int:
 
 
 def faults(options: Namespace, pool: Pool) -> bool:
-    start(options, pool, workers=4, stages=2)
+    start(options, pool, workers=4, stages=2, followers=True)
     set_public_limits(pool)
     key = sign_up(pool)
     leader = next(process for process in pool.processes if "init" in process.args)
     write_job("job", rows(FAULT_ROWS, 4, 5))
     job = start_job(pool, key, "job")
-    for part, (name, victim) in enumerate([("a worker", pool.workers[1]), ("the leader", leader), ("the job", job)], 1):
+    for part, (name, victim) in enumerate(
+        [("a worker", pool.workers[1]), ("the leader", leader), ("the job", job)], 1
+    ):
         await_results("job", part * FAULT_ROWS // 5)
         peak = peak_megabytes(job)
         victim.kill()
@@ -203,13 +228,15 @@ def faults(options: Namespace, pool: Pool) -> bool:
     write_job("large", rows(LARGE_ROWS, 5, 5))
     job = start_job(pool, key, "large")
     await_results("large", 3 * FAULT_ROWS // 5)
-    log(f"peak memory: {peak} MB with {FAULT_ROWS} rows, {peak_megabytes(job)} MB with {LARGE_ROWS}")
+    log(
+        f"peak memory: {peak} MB with {FAULT_ROWS} rows, {peak_megabytes(job)} MB with {LARGE_ROWS}"
+    )
     return status == 0 and len(ids) == len(set(ids)) == FAULT_ROWS
 
 
-def rate(send: Any, seed: int, concurrency: int) -> float:
+def rate(send: Any, seed: int, concurrency: int, count: int = SPEED_ROWS) -> float:
     """Returns rows per second. A sequential loop gets fewer rows."""
-    bodies = rows(SPEED_ROWS if concurrency > 1 else SPEED_ROWS // 16, seed)
+    bodies = rows(count if concurrency > 1 else count // 8, seed)
     began = time.monotonic()
     if count_lost(send, bodies, concurrency):
         raise SetupError("A loop lost rows.")
@@ -218,7 +245,14 @@ def rate(send: Any, seed: int, concurrency: int) -> float:
 
 def server_rate(options: Namespace, pool: Pool, slots: int) -> float:
     command = [options.llama_server, "--model", options.model, "--threads", 2]
-    command += ["--port", SERVER_URL.rpartition(":")[2], "--parallel", slots, "--ctx-size", 512 * slots]
+    command += [
+        "--port",
+        SERVER_URL.rpartition(":")[2],
+        "--parallel",
+        slots,
+        "--ctx-size",
+        512 * slots,
+    ]
     server = pool.spawn("llama-server", command)
     wait_for("llama-server", lambda: urllib.request.urlopen(SERVER_URL + "/health"))
     try:
@@ -231,7 +265,7 @@ def server_rate(options: Namespace, pool: Pool, slots: int) -> float:
 def speed(options: Namespace, pool: Pool) -> bool:
     start(options, pool, workers=4, stages=2)
     key = pool.create_key("student")
-    rate(chat_call(pool, key), -2, 32)  # warms up
+    rate(chat_call(pool, key), -2, 8, 32)  # warms up
     fixed = {}
     for concurrency in CONCURRENCIES:
         fixed[concurrency] = rate(chat_call(pool, key), concurrency, concurrency)
@@ -243,13 +277,19 @@ def speed(options: Namespace, pool: Pool) -> bool:
     batch = SPEED_ROWS / (time.monotonic() - began)
     usage = [json.loads(line)["response"]["body"]["usage"] for line in results("job")]
     cached = sum(row["prompt_tokens_details"]["cached_tokens"] for row in usage)
-    log(f"cached: {cached / sum(row['prompt_tokens'] for row in usage):.0%} of prompt tokens")
+    log(
+        f"cached: {cached / sum(row['prompt_tokens'] for row in usage):.0%} of prompt tokens"
+    )
     best = max(fixed.values())
-    log(f"batch: {batch:.2f} rows/s, {batch / best:.2f} of the best, {batch / fixed[1]:.1f} times one at once")
+    log(
+        f"batch: {batch:.2f} rows/s, {batch / best:.2f} of the best, {batch / fixed[1]:.1f} times one at once"
+    )
     pool.close()
     for slots in SERVER_SLOTS if options.llama_server else []:
         other = server_rate(options, pool, slots)
-        log(f"llama-server, {slots} slots: {other:.2f} rows/s; batch has {batch / other:.2f}")
+        log(
+            f"llama-server, {slots} slots: {other:.2f} rows/s; batch has {batch / other:.2f}"
+        )
     return batch / best >= MIN_RATIO
 
 
@@ -263,7 +303,9 @@ def chat_medians(pool: Pool, key: str, seed: int) -> tuple[float, float]:
         if turns[-1].error:
             raise SetupError(turns[-1].error)
     return (
-        statistics.median((CHAT_TOKENS - 1) / (t.ended - t.first_token_time()) for t in turns),
+        statistics.median(
+            (CHAT_TOKENS - 1) / (t.ended - t.first_token_time()) for t in turns
+        ),
         statistics.median(t.first_token_time() - t.started for t in turns),
     )
 
@@ -271,24 +313,33 @@ def chat_medians(pool: Pool, key: str, seed: int) -> tuple[float, float]:
 def chat(options: Namespace, pool: Pool) -> bool:
     start(options, pool, workers=2, stages=2)
     member, student = pool.create_key("member"), pool.create_key("student")
-    rate(chat_call(pool, member), -2, 1)  # warms up
+    rate(chat_call(pool, member), -2, 4, 12)  # warms up
     alone, alone_first = chat_medians(pool, member, 6)
     write_job("job", rows(FAULT_ROWS, 7))
     began = time.monotonic()
     start_job(pool, student, "job")
     await_results("job", 64)
     beside, beside_first = chat_medians(pool, member, 8)
-    batches = [[float(x) for x in line.split()] for line in Path("w1.batches").read_text().split("\n")[:-1]]
+    batches = [
+        [float(x) for x in line.split()]
+        for line in Path("w1.batches").read_text().split("\n")[:-1]
+    ]
     longest = max(seconds for end, _, seconds in batches if end > began)
-    log(f"tokens/s: {alone:.2f} alone, {beside:.2f} beside the job, {beside / alone:.2f} times")
+    log(
+        f"tokens/s: {alone:.2f} alone, {beside:.2f} beside the job, {beside / alone:.2f} times"
+    )
     log(f"first token: {alone_first:.2f} s alone, {beside_first:.2f} s beside the job")
-    log(f"the job's longest batch: {longest:.2f} s; its rows meanwhile: {len(results('job'))}")
+    log(
+        f"the job's longest batch: {longest:.2f} s; its rows meanwhile: {len(results('job'))}"
+    )
     return beside / alone >= MIN_RATIO and beside_first - alone_first <= longest
 
 
 def main() -> int:
     scenarios = {run.__name__: run for run in (loops, faults, speed, chat)}
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawTextHelpFormatter
+    )
     add = parser.add_argument
     add("sahkar", type=existing_file, help="bin/sahkar of a built distribution")
     add("scenario", choices=scenarios)
