@@ -90,9 +90,11 @@ final class CertificateSelector extends SslClientHelloHandler<Optional<SslContex
     @Override
     protected Future<Optional<SslContext>> lookup(
             ChannelHandlerContext ctx, @Nullable ByteBuf hello) {
-        Optional<SslContext> context =
-                Optional.ofNullable(hello).flatMap(ClientHello::parse).map(contexts);
-        if (context.isPresent()) {
+        Optional<ClientHello> parsed = Optional.ofNullable(hello).flatMap(ClientHello::parse);
+        Optional<SslContext> context = parsed.map(contexts);
+        // An API client may get the pool's own certificate too, but does not retry as a node does.
+        if (context.isPresent()
+                || parsed.filter(from -> from.offersHttp1() || !from.isFromNode()).isPresent()) {
             return ctx.executor().newSucceededFuture(context);
         }
         Promise<Optional<SslContext>> turn = ctx.executor().newPromise();
