@@ -232,7 +232,7 @@ public final class AdmissionController {
 
     private boolean isOverLimit(Flow flow) {
         int maxWaiting = pool.maxWaitingGenerations();
-        return standard == null || maxWaiting == 0
+        return (standard == null || maxWaiting == 0)
                 ? queue.isOverLimit(flow, maxWaiting)
                 : queue.isOverLimit(flow, GatewayLimits.MAX_WAITING_FLEX, maxWaiting);
     }

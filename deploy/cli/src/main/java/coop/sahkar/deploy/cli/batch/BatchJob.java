@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.connect.InferenceHttp.Reply;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletionService;
 import java.util.concurrent.ExecutorCompletionService;
 import java.util.concurrent.ExecutorService;
@@ -66,7 +67,7 @@ final class BatchJob {
             while (fillWindow(outcomes)) {
                 Future<Outcome> next = outcomes.poll(1, TimeUnit.SECONDS);
                 if (next != null) {
-                    onOutcome(Futures.getUnchecked(next));
+                    onOutcome(Objects.requireNonNull(Futures.getUnchecked(next)));
                 }
                 progress.tick(sender.takeWaitReason());
             }
