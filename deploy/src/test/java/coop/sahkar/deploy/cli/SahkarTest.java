@@ -210,6 +210,7 @@ class SahkarTest {
                         "uninstall",
                         "publish",
                         "chat",
+                        "batch",
                         "simulate",
                         "prepare",
                         "completion",
