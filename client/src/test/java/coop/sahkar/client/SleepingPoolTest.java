@@ -12,6 +12,7 @@ import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.DataUse;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Heartbeat;
@@ -191,7 +192,11 @@ class SleepingPoolTest {
     void theFirstRequestAfterAPoolHasReturnedSucceeds() throws IOException {
         try (ReservedPort port = new ReservedPort();
                 InferenceClient client =
-                        InferenceClient.builder().pool(port.url()).time(time).build()) {
+                        InferenceClient.builder()
+                                .pool(port.url())
+                                .policy(Policy.ONCE)
+                                .time(time)
+                                .build()) {
             assertThatThrownBy(client::models).isInstanceOf(InferenceException.Unreachable.class);
             assertThatThrownBy(() -> client.complete(REQUEST))
                     .isInstanceOf(InferenceException.Unreachable.class);
