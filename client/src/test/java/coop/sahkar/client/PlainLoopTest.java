@@ -80,6 +80,15 @@ class PlainLoopTest {
     }
 
     @Test
+    void aMessageThatIsTooLargeIsNotSentAgain() {
+        InferenceRequest large = InferenceRequest.ask("tiny", "x".repeat(5 << 20));
+        try (InferenceClient client = builder().build()) {
+            assertThatThrownBy(() -> client.complete(large)).isInstanceOf(InferenceException.class);
+            assertThat(waits).isEmpty();
+        }
+    }
+
+    @Test
     void retriesAreNotCutShortByTheLimitOnAttempts() {
         refuse("OVERLOADED", 20, 0);
         try (InferenceClient client =

@@ -202,7 +202,11 @@ final class PoolMessages {
      * Converts the gRPC status of a call that did reach a coordinator, and keeps it as the cause.
      */
     static Failure failure(Status status, String coordinator) {
-        return failure(problem(status, coordinator), status.asRuntimeException());
+        Failure failure = failure(problem(status, coordinator), status.asRuntimeException());
+        // gRPC reports a message that is too large with the same code as an overload.
+        return String.valueOf(status.getDescription()).contains("exceeds maximum")
+                ? failure.again(false)
+                : failure;
     }
 
     private static Failure failure(Problem problem, @Nullable Throwable cause) {
