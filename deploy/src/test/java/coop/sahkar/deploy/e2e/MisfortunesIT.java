@@ -6,6 +6,7 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.store.piece.StoreException;
@@ -101,7 +102,8 @@ class MisfortunesIT {
                     .ignoreExceptions()
                     .until(() -> presentWorkers(machine) == gateways.size());
         }
-        try (InferenceClient client = InferenceClient.connect(gateways.toArray(String[]::new))) {
+        try (InferenceClient client =
+                InferenceClient.connect(gateways.toArray(String[]::new)).under(Policy.ONCE)) {
             String id = publish(internet, client, model);
             try (AvailabilityMonitor timeline = new AvailabilityMonitor(client, question(id))) {
                 powerCut(timeline);

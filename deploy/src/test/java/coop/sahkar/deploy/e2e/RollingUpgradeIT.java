@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.deploy.cli.InProcessCli;
@@ -158,7 +159,8 @@ class RollingUpgradeIT {
                 current.of(ConfiguredPath.releasedOrSkip("the rolling upgrade of a serving pool"));
         startPool(released);
         assertThat(machines.getFirst().group().getLevel()).isEqualTo(FeatureLevel.BASELINE);
-        try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
+        try (InferenceClient client =
+                InferenceClient.connect(gateways().toArray(String[]::new)).under(Policy.ONCE)) {
             String model = publish(client, publishOptions());
             FeatureRequests features =
                     new FeatureRequests(
@@ -264,7 +266,11 @@ class RollingUpgradeIT {
 
     private void assertKeyWorks(String key, String model) {
         try (InferenceClient asha =
-                InferenceClient.builder().addresses(gateways()).key(key).build()) {
+                InferenceClient.builder()
+                        .addresses(gateways())
+                        .policy(Policy.ONCE)
+                        .key(key)
+                        .build()) {
             assertThat(asha.complete(Questions.tiny(model, "Who are you?")).text()).isNotEmpty();
         }
     }
