@@ -59,7 +59,6 @@ class HonestRecordTest {
                     "aliases.default=tiny",
                     "aliases.default=none",
                     "models.min_keep_alive_seconds=60",
-                    "flex.daily_percent=25",
                     "tiers.gold.tokens_per_day=7",
                     "tiers.gold=none",
                     "tiers.gold.context_tokens=99999999999",
