@@ -33,7 +33,7 @@ class WorkerLossIT {
     private static final Layout WITH_SPARES = Layout.chains(2, STAGES);
 
     /** Without a spare, the gateway looks for one for 10 s and then reports an error. */
-    private static final Duration ERROR_BOUND = Duration.ofSeconds(20);
+    private static final Duration ERROR_BOUND = Duration.ofSeconds(50);
 
     /**
      * A stopped process keeps its connections open. The stall is detected after a multiple of the

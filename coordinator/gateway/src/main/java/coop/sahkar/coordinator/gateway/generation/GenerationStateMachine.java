@@ -1148,7 +1148,10 @@ public final class GenerationStateMachine {
             if (failures++ == 0) {
                 firstFailureMillis = nowMillis;
             }
-            lastFailure = problem;
+            // After a wait for a lost worker, that loss remains the cause.
+            if (lostSinceToken.isEmpty()) {
+                lastFailure = problem;
+            }
             lastFailureMillis = nowMillis;
             return failures > MAX_ATTEMPTS ? new Decision.GiveUp(problem) : new Decision.Retry(0);
         }
