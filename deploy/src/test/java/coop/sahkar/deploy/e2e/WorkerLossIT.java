@@ -32,7 +32,7 @@ class WorkerLossIT {
     private static final int STAGES = 3;
     private static final Layout WITH_SPARES = Layout.chains(2, STAGES);
 
-    /** Without a spare, the gateway looks for one for 10 s and then reports an error. */
+    /** Without a spare, the gateway waits 30 s for a restart, and looks for one for 10 s more. */
     private static final Duration ERROR_BOUND = Duration.ofSeconds(50);
 
     /**
