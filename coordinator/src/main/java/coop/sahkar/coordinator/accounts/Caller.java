@@ -9,6 +9,7 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 
 /**
  * The identity behind a request.
@@ -94,21 +95,7 @@ public record Caller(
 
     /** Returns this caller with the reason that the public record will show for its action. */
     public Caller withReason(String text) {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                text.strip(),
-                servedBy,
-                servedByDefault,
-                suspension,
-                node,
-                local,
-                cache,
-                flex);
+        return with(copy -> copy.reason = text.strip());
     }
 
     /** Identifies this caller in the public record. */
@@ -117,40 +104,12 @@ public record Caller(
     }
 
     Caller withServedBy(List<String> accounts) {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                accounts,
-                false,
-                suspension,
-                node,
-                local,
-                cache,
-                flex);
+        return with(copy -> copy.setServedBy(accounts, false));
     }
 
     /** Returns this visitor or guest with the default of a pool in which guests need consent. */
     Caller servedByAnyone() {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                List.of(ServedBy.ANYONE),
-                true,
-                suspension,
-                node,
-                local,
-                cache,
-                flex);
+        return with(copy -> copy.setServedBy(List.of(ServedBy.ANYONE), true));
     }
 
     /**
@@ -162,95 +121,25 @@ public record Caller(
     }
 
     Caller withSuspension(String text) {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                servedBy,
-                servedByDefault,
-                text,
-                node,
-                local,
-                cache,
-                flex);
+        return with(copy -> copy.suspension = text);
     }
 
     /** Returns this caller as one of the pool's nodes. */
     public Caller asNode() {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                servedBy,
-                servedByDefault,
-                suspension,
-                true,
-                local,
-                cache,
-                flex);
+        return with(copy -> copy.node = true);
     }
 
     /** Returns this caller as a program on the coordinator's machine. */
     public Caller asLocal() {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                servedBy,
-                servedByDefault,
-                suspension,
-                node,
-                true,
-                cache,
-                flex);
+        return with(copy -> copy.local = true);
     }
 
     public Caller withCache(CacheOptions options) {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                servedBy,
-                servedByDefault,
-                suspension,
-                node,
-                local,
-                options,
-                flex);
+        return with(copy -> copy.cache = options);
     }
 
     public Caller withFlex(boolean value) {
-        return new Caller(
-                account,
-                name,
-                authenticated,
-                role,
-                tier,
-                key,
-                reason,
-                servedBy,
-                servedByDefault,
-                suspension,
-                node,
-                local,
-                cache,
-                value);
+        return with(copy -> copy.flex = value);
     }
 
     /** True if the request has the limits of idle-only work, which need an API key. */
@@ -318,5 +207,53 @@ public record Caller(
     /** Returns whether the request carried the coordinator's {@link HostKey}. */
     public boolean isHost() {
         return account.equals(HOST_OPERATOR);
+    }
+
+    private Caller with(Consumer<Builder> change) {
+        Builder copy = new Builder(this);
+        change.accept(copy);
+        return new Caller(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                copy.reason,
+                copy.servedBy,
+                copy.servedByDefault,
+                copy.suspension,
+                copy.node,
+                copy.local,
+                copy.cache,
+                copy.flex);
+    }
+
+    /** A mutable copy of the components that a request can change. */
+    private static final class Builder {
+        String reason;
+        List<String> servedBy;
+        boolean servedByDefault;
+        String suspension;
+        boolean node;
+        boolean local;
+        CacheOptions cache;
+        boolean flex;
+
+        Builder(Caller from) {
+            reason = from.reason;
+            servedBy = from.servedBy;
+            servedByDefault = from.servedByDefault;
+            suspension = from.suspension;
+            node = from.node;
+            local = from.local;
+            cache = from.cache;
+            flex = from.flex;
+        }
+
+        void setServedBy(List<String> accounts, boolean byDefault) {
+            servedBy = accounts;
+            servedByDefault = byDefault;
+        }
     }
 }

@@ -73,7 +73,7 @@ final class Layout {
                         input.withModels(
                                 input.models().stream()
                                         .map(model ->
-                                                model.withDraft(0)
+                                                model.withDraftBytes(0)
                                                         .withAbsence(PlanModel.Absence.NONE))
                                         .toList()),
                         Set.of());

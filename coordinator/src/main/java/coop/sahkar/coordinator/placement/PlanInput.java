@@ -105,7 +105,7 @@ public record PlanInput(
     }
 
     PlanInput withoutDrafts() {
-        return withModels(models.stream().map(model -> model.withDraft(0)).toList());
+        return withModels(models.stream().map(model -> model.withDraftBytes(0)).toList());
     }
 
     /** Returns the KV modes that the reporting workers use by default. */

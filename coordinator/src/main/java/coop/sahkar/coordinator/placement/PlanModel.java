@@ -147,7 +147,7 @@ public record PlanModel(
     }
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */
-    PlanModel withDraft(long bytes) {
+    PlanModel withDraftBytes(long bytes) {
         return with(bytes, hasDraftModel, absence, demand, workload);
     }
 

@@ -95,13 +95,13 @@ class GpuAndDraftMemoryTest {
         PlanWorker small = PlannerTest.worker("a", half - 1, SPEED);
         PlanWorker large = PlannerTest.worker("b", 2 * half, SPEED);
         assertThat(head(plan(IN_TWO, small, large))).isEqualTo("a");
-        assertThat(head(plan(IN_TWO.withDraft(half), small, large))).isEqualTo("b");
+        assertThat(head(plan(IN_TWO.withDraftBytes(half), small, large))).isEqualTo("b");
     }
 
     @Test
     void aDraftModelNeverPreventsPlacement() {
         PlanWorker only = PlannerTest.worker("a", COSTS.memoryBytes(WHOLE, KV), SPEED);
-        Plan plan = plan(SIX.withDraft(1000), only);
+        Plan plan = plan(SIX.withDraftBytes(1000), only);
         assertThat(plan.shortfalls()).isEmpty();
         assertThat(plan.assignments().get("a")).containsExactly(shard(0, 6));
     }

@@ -45,6 +45,6 @@ final class PlanFixtures {
 
     /** Returns a model's costs on workers without flash attention. */
     static SpanCosts costs(PlanModel model) {
-        return new SpanCosts(model.withDraft(0), List.of(KvMode.LEGACY));
+        return new SpanCosts(model.withDraftBytes(0), List.of(KvMode.LEGACY));
     }
 }

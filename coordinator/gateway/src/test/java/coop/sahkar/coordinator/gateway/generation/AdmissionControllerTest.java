@@ -26,13 +26,10 @@ class AdmissionControllerTest {
     @Test
     void restrictedRequestWaitsForItsWorkersWithoutBlockingOthers() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.maxWaiting = 4;
             pool.restrictedRefusal = Problem.of(Problem.Kind.OVERLOADED, "Full.");
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
             List<RouteResult> restricted = new ArrayList<>();
             List<RouteResult> other = new ArrayList<>();
@@ -48,13 +45,10 @@ class AdmissionControllerTest {
     @Test
     void flexCallersTakeTurnsWhileNobodyElseWaits() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.maxConcurrent = 1;
             pool.maxWaiting = 10;
-            AdmissionController standard =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController standard = controller(pool, time);
             AdmissionController flex = standard.newFlexController();
             RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
             List<RouteResult> chats = new ArrayList<>();
@@ -87,13 +81,10 @@ class AdmissionControllerTest {
     @Test
     void requestsTimeOutOnlyWhileTheQueueDoesNotMove() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.maxConcurrent = 1;
             pool.maxWaiting = 10;
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
             List<RouteResult> results = new CopyOnWriteArrayList<>();
             List<AdmissionController.Applicant> applicants = new ArrayList<>();
@@ -125,12 +116,9 @@ class AdmissionControllerTest {
     @Test
     void chatsOvertakeAPausedResponseOnlyWhileOlderOnesRun() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.maxWaiting = 10;
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             RouteQuery small =
                     RouteQuery.newSession(ScriptedPool.NAME, 64).withKv(new KvTerms(10, 1, 0));
             RouteQuery large = small.withPositions(500).withKv(new KvTerms(400, 1, 0));
@@ -167,14 +155,11 @@ class AdmissionControllerTest {
     void aDonorGoesFirstOnARouteThroughTheirMachineButNoGuestBeforeAMember(
             String machine, boolean isGuest, String order) {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.lend("donor", machine);
             pool.maxConcurrent = 1;
             pool.maxWaiting = 10;
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             Map<String, AdmissionController.Applicant> applicants = new LinkedHashMap<>();
             List<String> routed = new ArrayList<>();
             for (String account : List.of("running", "asha", "bela", "donor")) {
@@ -206,9 +191,7 @@ class AdmissionControllerTest {
             pool.add("a", "127.0.0.1:1");
             pool.maxConcurrent = 4;
             pool.maxWaiting = 4;
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
             List<RouteResult> guests = new ArrayList<>();
             List<RouteResult> members = new ArrayList<>();
@@ -232,13 +215,10 @@ class AdmissionControllerTest {
     @Test
     void guestsDoNotTakeTheCapacityThatAMemberWaitsFor() {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
-            ScriptedPool pool = new ScriptedPool(time);
-            pool.add("a", "127.0.0.1:1");
+            ScriptedPool pool = poolWithAWorker(time);
             pool.maxWaiting = 4;
             pool.refusal = Problem.of(Problem.Kind.OVERLOADED, "Full.");
-            AdmissionController admission =
-                    new AdmissionController(
-                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            AdmissionController admission = controller(pool, time);
             RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
             List<RouteResult> results = new ArrayList<>();
 
@@ -252,5 +232,15 @@ class AdmissionControllerTest {
 
     private static Flow guest(String account) {
         return new Flow(account, "", Workload.BATCH, true);
+    }
+
+    private static ScriptedPool poolWithAWorker(ManualTime time) {
+        ScriptedPool pool = new ScriptedPool(time);
+        pool.add("a", "127.0.0.1:1");
+        return pool;
+    }
+
+    private static AdmissionController controller(ScriptedPool pool, ManualTime time) {
+        return new AdmissionController(pool, time.newScheduler("admission"), time::monotonicMillis);
     }
 }
