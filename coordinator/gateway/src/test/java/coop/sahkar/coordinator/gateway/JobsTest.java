@@ -63,7 +63,8 @@ class JobsTest {
             own.head("a", ScriptedHead.replying("fine"));
             own.pool.maxWaiting = 2;
             own.pool.set("tiers.member.requests_per_minute", 1);
-            HttpRequest request = request(own, key(own, "asha"), PLAIN);
+            HttpRequest request =
+                    request(own, key(own, "asha"), GatewayFixture.chat(",\"verbosity\":\"low\""));
             assertThat(own.caller.send(request).status()).isEqualTo(200);
             Caller.Streaming waiting = own.caller.stream(request);
             await().until(() ->
@@ -74,6 +75,9 @@ class JobsTest {
             assertThat(waiting.lines()).containsOnly("");
             own.advanceUntil(20_000, waiting.response()::isDone);
             assertThat(waiting.allLines().getLast()).contains("fine");
+            assertThat(Caller.result(waiting.response()).headers().map())
+                    .containsEntry("x-sahkar-served-by", List.of("anyone"))
+                    .containsEntry("x-sahkar-adjusted", List.of("verbosity"));
         }
     }
 
@@ -145,6 +149,50 @@ class JobsTest {
         head.calls.getFirst().finished(FinishReason.FINISH_REASON_STOP, 0);
 
         assertThat(first).map(JobsTest::status).containsExactlyInAnyOrder(200, 200, 200, 429);
+    }
+
+    @Test
+    void flexForAnUnknownModelIsRefusedWhileOthersWait() {
+        fixture.pool.maxConcurrent = 1;
+        head.setScript((_, call) -> call.started());
+        try (var _ = fixture.caller.stream(fixture.caller.postRequest(CHAT, PLAIN));
+                var _ = fixture.caller.stream(fixture.caller.postRequest(CHAT, PLAIN))) {
+            await().until(() -> fixture.gateway.waiting() == 1);
+
+            assertThat(status(send(key, FLEX.replace(ScriptedPool.NAME, "tin")))).isEqualTo(404);
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "/v1/completions",
+        "/v1/responses",
+        "/v1/messages",
+        "/api/chat",
+        "/completion",
+        "/v1/embeddings"
+    })
+    void everyApiHasFlex(String path) {
+        head.setScript(
+                path.endsWith("embeddings")
+                        ? EmbeddingsTest.embeddingTextLength()
+                        : ScriptedHead.replying("fine"));
+        String input =
+                switch (path) {
+                    case "/v1/responses", "/v1/embeddings" -> "\"input\":\"Hi\"";
+                    case "/v1/messages", "/api/chat" ->
+                            "\"max_tokens\":9,\"messages\":[{\"role\":\"user\",\"content\":\"Hi\"}]";
+                    default -> "\"prompt\":\"Hi\"";
+                };
+
+        Caller.Reply reply =
+                fixture.caller.post(
+                        path,
+                        "{\"model\":\"%s\",\"service_tier\":\"flex\",%s}"
+                                .formatted(ScriptedPool.NAME, input));
+
+        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
+        assertThat(head.requests).singleElement().matches(run -> run.getRequest().getFlex());
     }
 
     @Test

@@ -145,31 +145,38 @@ public final class CompletionDispatcher {
     public HttpResponse start(Call call, ServiceRequestContext context) {
         Caller caller = Callers.of(context);
         OpenAiRequest sent = call.request();
-        return admit(
-                rateLimiter.acquire(caller, demand(sent, caller), sent.stream()),
-                ApiDialect.of(context.path())::errorResponse,
-                permit ->
-                        aliases.select(sent, caller, call.defaults())
-                                .thenCompose(request ->
-                                        request.prompts().echo()
-                                                ? echoes.resolve(request, caller)
-                                                : completedFuture(request))
-                                .thenCompose(selected -> {
-                                    ApiFormat format = call.format().apply(selected);
-                                    return decodeImages(selected, format, context)
-                                            .thenCompose(request ->
-                                                    call.truncates()
-                                                            ? truncate(request, format, caller)
-                                                            : completedFuture(request))
-                                            .thenApply(this::resolveModel)
-                                            .thenCompose(request -> fillInMiddle(request, caller))
-                                            .thenCompose(request ->
-                                                    PromptTokenizer.isNeeded(request)
-                                                            ? promptTokenizer.apply(request, caller)
-                                                            : completedFuture(request))
-                                            .thenApply(request ->
-                                                    generate(request, format, caller, permit));
-                                }));
+        HttpResponse response =
+                admit(
+                        rateLimiter.acquire(caller, demand(sent, caller), sent.stream()),
+                        ApiDialect.of(context.path())::errorResponse,
+                        permit -> prepareAndGenerate(call, caller, permit, context));
+        // A response that waits long for its limits starts before the later steps add their
+        // headers.
+        return withServedBy(caller, CompletionHeaders.withAdjusted(response, sent.adjusted()));
+    }
+
+    private CompletableFuture<HttpResponse> prepareAndGenerate(
+            Call call, Caller caller, Permit permit, ServiceRequestContext context) {
+        return aliases.select(call.request(), caller, call.defaults())
+                .thenCompose(request ->
+                        request.prompts().echo()
+                                ? echoes.resolve(request, caller)
+                                : completedFuture(request))
+                .thenCompose(selected -> {
+                    ApiFormat format = call.format().apply(selected);
+                    return decodeImages(selected, format, context)
+                            .thenCompose(request ->
+                                    call.truncates()
+                                            ? truncate(request, format, caller)
+                                            : completedFuture(request))
+                            .thenApply(this::resolveModel)
+                            .thenCompose(request -> fillInMiddle(request, caller))
+                            .thenCompose(request ->
+                                    PromptTokenizer.isNeeded(request)
+                                            ? promptTokenizer.apply(request, caller)
+                                            : completedFuture(request))
+                            .thenApply(request -> generate(request, format, caller, permit));
+                });
     }
 
     /** Runs a request's steps if its limits allow it, and reports what remains of them. */
@@ -178,18 +185,15 @@ public final class CompletionDispatcher {
             Function<Problem, HttpResponse> formatError,
             Function<Permit, CompletableFuture<HttpResponse>> steps) {
         return HttpResponse.of(
-                admission
-                        .thenCompose(decision ->
-                                decision instanceof RateLimiter.Decision.Queued queued
-                                        ? completedFuture(await(queued, formatError, steps))
-                                        : decision.proceed(steps)
-                                                .exceptionally(thrown ->
-                                                        formatError.apply(
-                                                                InvalidRequestException.unwrap(
-                                                                        thrown)))
-                                                .thenApply(decision::withHeaders))
-                        .exceptionally(thrown ->
-                                formatError.apply(InvalidRequestException.unwrap(thrown))));
+                admission.thenCompose(decision -> {
+                    if (decision instanceof RateLimiter.Decision.Queued queued) {
+                        return completedFuture(await(queued, formatError, steps));
+                    }
+                    return decision.proceed(steps)
+                            .exceptionally(thrown ->
+                                    formatError.apply(InvalidRequestException.unwrap(thrown)))
+                            .thenApply(decision::withHeaders);
+                }));
     }
 
     /** A request leaves its account's queue when its client disconnects. */
@@ -272,10 +276,7 @@ public final class CompletionDispatcher {
         OpenAiRequest request = prepared.clampToContext(runner.contextLength(model, caller));
         rateLimiter.begin(permit, caller, demand(request, caller));
         return CompletionHeaders.withAdjusted(
-                withServedBy(
-                        caller,
-                        withModelHeaders(
-                                request.generate(), start(request, format, caller, permit))),
+                withModelHeaders(request.generate(), start(request, format, caller, permit)),
                 request.adjusted());
     }
 

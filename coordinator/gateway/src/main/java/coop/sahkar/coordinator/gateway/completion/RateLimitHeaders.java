@@ -11,6 +11,9 @@ import java.util.List;
  * for limits that do not apply are omitted.
  */
 public record RateLimitHeaders(LimitDecision verdict) {
+    static final RateLimitHeaders NONE =
+            new RateLimitHeaders(new LimitDecision.Granted(Budget.NONE, Budget.NONE));
+
     private static final String REQUESTS = "requests";
     private static final String TOKENS = "tokens";
     private static final int SECOND = 1_000;

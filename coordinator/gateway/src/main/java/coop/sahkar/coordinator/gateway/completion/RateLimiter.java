@@ -250,7 +250,12 @@ public final class RateLimiter {
         CompletableFuture<LimitDecision> verdict = queues.awaitQuota(caller, permit.quota());
         return new Decision.Queued(
                 verdict.thenApplyAsync(
-                        later -> toDecision(permit, caller, later), Thread::startVirtualThread),
+                                later -> toDecision(permit, caller, later),
+                                Thread::startVirtualThread)
+                        .exceptionally(thrown ->
+                                new Decision.Rejected(
+                                        InvalidRequestException.unwrap(thrown),
+                                        RateLimitHeaders.NONE)),
                 () -> verdict.cancel(false));
     }
 

@@ -143,7 +143,7 @@ public final class AdmissionController {
         }
 
         private static String laneOf(RouteQuery request, boolean guest, List<String> servedBy) {
-            return request.model() + servedBy + (guest ? " guests" : "");
+            return lanePrefix(request.model()) + servedBy + (guest ? " guests" : "");
         }
 
         /**
@@ -186,7 +186,11 @@ public final class AdmissionController {
     }
 
     private synchronized boolean hasWaiters(String model) {
-        return queue.hasWaitersUnder(model);
+        return queue.hasWaitersUnder(lanePrefix(model));
+    }
+
+    private static String lanePrefix(String model) {
+        return model + " ";
     }
 
     private synchronized boolean isIdleFor(long millis) {

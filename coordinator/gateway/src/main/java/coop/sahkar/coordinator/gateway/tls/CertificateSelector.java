@@ -93,8 +93,7 @@ final class CertificateSelector extends SslClientHelloHandler<Optional<SslContex
         Optional<ClientHello> parsed = Optional.ofNullable(hello).flatMap(ClientHello::parse);
         Optional<SslContext> context = parsed.map(contexts);
         // An API client may get the pool's own certificate too, but does not retry as a node does.
-        if (context.isPresent()
-                || parsed.filter(from -> from.offersHttp1() || !from.isFromNode()).isPresent()) {
+        if (context.isPresent() || parsed.filter(from -> !from.isFromGrpcNode()).isPresent()) {
             return ctx.executor().newSucceededFuture(context);
         }
         Promise<Optional<SslContext>> turn = ctx.executor().newPromise();

@@ -82,6 +82,11 @@ record ClientHello(String serverName, List<String> protocols, List<Integer> vers
                         && versions.equals(List.of(TLS_1_3)));
     }
 
+    /** True for a node's gRPC connection, which is retried soon if it is refused. */
+    boolean isFromGrpcNode() {
+        return isFromNode() && !offersHttp1();
+    }
+
     /** True if the client offers HTTP/1.1, as browsers do and gRPC clients do not. */
     boolean offersHttp1() {
         return protocols.contains(ApplicationProtocolNames.HTTP_1_1);
