@@ -122,6 +122,23 @@ class BatchJobTest {
         Path results = Files.writeString(folder.resolve("in.results.jsonl"), "my thesis");
         assertThatThrownBy(() -> run(file)).hasMessageContaining("something other than results");
         assertThat(results).hasContent("my thesis");
+
+        Path errors = Files.move(results, folder.resolve("in.errors.jsonl"));
+        assertThatThrownBy(() -> run(file)).hasMessageContaining("errors.jsonl holds something");
+        assertThat(errors).hasContent("my thesis");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"401", "403", "404"})
+    void anErrorThatEveryRowWouldGetStopsTheJob(int status) throws IOException {
+        Path file = Files.writeString(folder.resolve("in.txt"), "one\ntwo");
+        RowParser oneModel =
+                new RowParser(
+                        RowParser.Api.CHAT, "", MAPPER.createObjectNode().put("model", "typo"));
+        pool = (_, _) -> error(status, "no");
+
+        assertThatThrownBy(() -> run(file, oneModel)).hasMessage("HTTP " + status);
+        assertThat(folder.resolve("in.errors.jsonl")).doesNotExist();
     }
 
     @Test
@@ -210,6 +227,9 @@ class BatchJobTest {
         assertThat(window.size()).isEqualTo(initial + 100);
         window.onRefused(initial + 10);
         assertThat(window.size()).isEqualTo(initial + 10);
+        window.onSuccess(11_000, 0);
+        window.onSuccess(20_000, 0);
+        assertThat(window.size()).as("without timings").isEqualTo(initial + 11);
     }
 
     private Reply echo(String path, byte[] json) {
@@ -227,10 +247,14 @@ class BatchJobTest {
     }
 
     private void run(Path file) throws IOException, InterruptedException {
+        run(file, PARSER);
+    }
+
+    private void run(Path file, RowParser parser) throws IOException, InterruptedException {
         ConcurrencyWindow window = new ConcurrencyWindow(ConcurrencyWindow.MAX_SIZE);
         try (ResultFiles files = new ResultFiles(ResultFiles.resultsOf(file));
-                RowReader all = new RowReader(file, PARSER);
-                RowReader rows = new RowReader(file, PARSER);
+                RowReader all = new RowReader(file, parser);
+                RowReader rows = new RowReader(file, parser);
                 BatchProgress progress = new BatchProgress(files.resume(all), time)) {
             new BatchJob(rows, files, new RowSender(pool, window, true, time), window, progress)
                     .run();

@@ -58,7 +58,8 @@ final class BatchJob {
     /**
      * Returns when every row has a result or an error.
      *
-     * @throws CommandFailure if the pool refuses the API key
+     * @throws CommandFailure if the pool refuses what all rows have: the API key, or {@code
+     *     --model}
      */
     void run() throws IOException, InterruptedException {
         ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
@@ -126,7 +127,16 @@ final class BatchJob {
                 files.writeResult(row, reply);
                 progress.onResult();
             }
-            case 401 -> throw new CommandFailure(ExitCode.FAILED, RowSender.message(reply));
+            case 401, 403 -> throw new CommandFailure(ExitCode.FAILED, RowSender.message(reply));
+            case 404 -> {
+                if (input.hasOneModel()) {
+                    throw new CommandFailure(ExitCode.MODEL_NOT_FOUND, RowSender.message(reply));
+                }
+                fail(
+                        row,
+                        reply,
+                        RowSender.message(reply) + ". --model replaces the model of every row.");
+            }
             default -> fail(row, reply, RowSender.message(reply));
         }
     }

@@ -10,6 +10,10 @@ import coop.sahkar.proto.time.Time;
  */
 final class BatchProgress implements AutoCloseable {
     private static final long LINE_INTERVAL_MILLIS = 30_000;
+
+    /** Retries are worth a message once no row has finished for so long. */
+    private static final long STALL_MILLIS = 5_000;
+
     private static final int MAX_PRINTED_ERRORS = 10;
 
     private final int total;
@@ -58,7 +62,7 @@ final class BatchProgress implements AutoCloseable {
     void tick(String reason) {
         bar.update(results + errors);
         long now = time.monotonicMillis();
-        if (!reason.isEmpty() && waitReason.isEmpty() && now - outcomeMillis > 1_000) {
+        if (!reason.isEmpty() && waitReason.isEmpty() && now - outcomeMillis > STALL_MILLIS) {
             waitReason = reason;
             bar.printLine("Waiting, and trying again: " + reason);
         }

@@ -19,6 +19,7 @@ final class ConcurrencyWindow {
 
     private final int maxSize;
     private int size;
+    private long fastestMillis = Long.MAX_VALUE;
 
     ConcurrencyWindow(int maxSize) {
         this.maxSize = maxSize;
@@ -32,10 +33,13 @@ final class ConcurrencyWindow {
     /**
      * Records a result.
      *
-     * @param computeMillis the part of its time that the workers had it
+     * @param computeMillis the part of its time that the workers had it; 0 if the pool does not
+     *     say, as for embeddings
      */
     synchronized void onSuccess(long totalMillis, double computeMillis) {
-        if (totalMillis < (1 + QUEUED_SHARE) * computeMillis + NETWORK_MILLIS) {
+        fastestMillis = Math.min(fastestMillis, totalMillis);
+        double unqueuedMillis = computeMillis > 0 ? computeMillis : fastestMillis;
+        if (totalMillis < (1 + QUEUED_SHARE) * unqueuedMillis + NETWORK_MILLIS) {
             size = Math.min(maxSize, size + 1);
         }
     }

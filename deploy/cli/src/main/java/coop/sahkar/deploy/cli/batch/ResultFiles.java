@@ -11,6 +11,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.InferenceHttp.Reply;
 import java.io.Closeable;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
@@ -71,6 +72,7 @@ final class ResultFiles implements Closeable {
                                 .formatted(resultsPath));
             }
             scan();
+            requireOwnErrors();
         } catch (IOException | RuntimeException e) {
             results.close();
             throw e;
@@ -103,25 +105,39 @@ final class ResultFiles implements Closeable {
                 }
             }
         }
-        if (start.indexOf(LINE_PREFIX) != 0 && !LINE_PREFIX.startsWith(start.toString())) {
-            throw notResults();
+        requireOwnStart(resultsPath, start.toString());
+    }
+
+    private void requireOwnErrors() throws IOException {
+        if (Files.exists(errorsPath)) {
+            try (InputStream in = Files.newInputStream(errorsPath)) {
+                requireOwnStart(
+                        errorsPath, new String(in.readNBytes(START_CHARS), StandardCharsets.UTF_8));
+            }
+        }
+    }
+
+    /** Checks the start of a line, which a kill may have cut off anywhere. */
+    private static void requireOwnStart(Path file, String start) {
+        if (!start.startsWith(LINE_PREFIX) && !LINE_PREFIX.startsWith(start)) {
+            throw notResults(file);
         }
     }
 
     private void onLine(CharSequence start) {
         Matcher id = LINE_START.matcher(start);
         if (!id.lookingAt()) {
-            throw notResults();
+            throw notResults(resultsPath);
         }
         done.set(Integer.parseInt(id.group(1)));
         fingerprints += HexFormat.fromHexDigitsToLong(id.group(2));
     }
 
-    private CommandFailure notResults() {
+    private static CommandFailure notResults(Path file) {
         return new CommandFailure(
                 ExitCode.USAGE,
                 "%s holds something other than results of 'sahkar batch'; name another file with --output."
-                        .formatted(resultsPath));
+                        .formatted(file));
     }
 
     /**

@@ -27,6 +27,11 @@ final class RowReader implements Closeable {
         this.json = file.toString().matches("(?is).*\\.(jsonl?|ndjson)");
     }
 
+    /** True if an option gives every row the same model. */
+    boolean hasOneModel() {
+        return parser.overrides().has("model");
+    }
+
     /** Returns the next row; null at the end of the file. */
     @Nullable Row next() throws IOException {
         String content;

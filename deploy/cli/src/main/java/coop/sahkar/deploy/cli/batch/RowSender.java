@@ -2,13 +2,12 @@ package coop.sahkar.deploy.cli.batch;
 
 import static coop.sahkar.governance.reply.ReplyJson.MAPPER;
 
-import com.google.common.collect.Comparators;
-import com.google.common.primitives.Ints;
+import coop.sahkar.base.Backoff;
+import coop.sahkar.base.http.RetryAfter;
 import coop.sahkar.base.http.WebClient;
 import coop.sahkar.deploy.cli.connect.InferenceHttp.Reply;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -26,11 +25,10 @@ final class RowSender {
 
     private static final Set<String> SERVER_FAILURES =
             Set.of("worker_lost", "protocol", "internal");
-    private static final Duration FIRST_DELAY = Duration.ofMillis(500);
-    private static final int MAX_DOUBLINGS = 5;
+    private static final Backoff BACKOFF = new Backoff(1_000, 20_000);
 
     /** A limit may be raised, or reserved tokens returned, long before the stated time. */
-    private static final Duration MAX_DELAY = Duration.ofMinutes(1);
+    private static final long MAX_STATED_DELAY_MILLIS = 60_000;
 
     private final Transport transport;
     private final ConcurrencyWindow window;
@@ -63,41 +61,33 @@ final class RowSender {
 
     Reply send(Row.Request row) throws InterruptedException {
         int serverFailures = 0;
-        for (int attempt = 0; ; attempt++) {
-            Duration delay = FIRST_DELAY.multipliedBy(1L << Math.min(attempt, MAX_DOUBLINGS));
+        for (int attempt = 1; ; attempt++) {
+            long delayMillis = BACKOFF.millis(attempt, ThreadLocalRandom.current());
             try {
                 Reply reply = post(row);
-                serverFailures +=
-                        SERVER_FAILURES.contains(reply.body().at("/error/code").asString(""))
-                                ? 1
-                                : 0;
+                serverFailures += SERVER_FAILURES.contains(reply.errorCode()) ? 1 : 0;
                 if (!WebClient.isTransient(reply.status())
                         || serverFailures == MAX_SERVER_FAILURES) {
                     return reply;
                 }
                 onTransientError(reply);
-                delay = Comparators.max(delay, Comparators.min(retryAfter(reply), MAX_DELAY));
+                delayMillis +=
+                        Math.min(
+                                MAX_STATED_DELAY_MILLIS,
+                                RetryAfter.parse(reply.headers(), time.now()).toMillis());
             } catch (IOException e) {
                 waitReason.set(String.valueOf(e.getMessage()));
             }
-            long millis = delay.toMillis();
-            time.sleep(
-                    millis + ThreadLocalRandom.current().nextLong(millis / 2),
-                    TimeUnit.MILLISECONDS);
+            time.sleep(delayMillis, TimeUnit.MILLISECONDS);
         }
     }
 
-    private static Duration retryAfter(Reply reply) {
-        Integer seconds = Ints.tryParse(reply.headers().firstValue("retry-after").orElse(""));
-        return Duration.ofSeconds(seconds == null ? 0 : seconds);
-    }
-
-    /** A full queue is how the window is found, and no news for the user. */
+    /** A full pool is how the window is found, and no news for the user. */
     private void onTransientError(Reply reply) {
-        boolean daily = reply.headers().firstValue("x-should-retry").isPresent();
-        if (reply.status() == 429 && !daily) {
+        if (reply.status() == 429) {
             window.onRefused(inFlight.get());
-        } else {
+        }
+        if (!reply.errorCode().equals("overloaded")) {
             waitReason.set(message(reply));
         }
     }

@@ -16,6 +16,7 @@ import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -37,6 +38,14 @@ public final class InferenceHttp implements AutoCloseable {
     /** Room for the largest batch of embeddings. */
     private static final int MAX_RESPONSE_BYTES = 256 << 20;
 
+    private static final JsonNode TOO_LARGE =
+            MAPPER.valueToTree(
+                    Map.of(
+                            "error",
+                            Map.of(
+                                    "message",
+                                    "The response is too large; divide the row's inputs among several rows.")));
+
     private static final int READ_BYTES = 16 << 10;
 
     private final PoolHttp http;
@@ -45,7 +54,12 @@ public final class InferenceHttp implements AutoCloseable {
     private final AtomicInteger current = new AtomicInteger();
 
     /** A pool's response, whose body is a JSON object. */
-    public record Reply(int status, HttpHeaders headers, JsonNode body) {}
+    public record Reply(int status, HttpHeaders headers, JsonNode body) {
+        /** The API's error code; empty if there is none. */
+        public String errorCode() {
+            return body.at("/error/code").asString("");
+        }
+    }
 
     private InferenceHttp(PoolHttp http, List<String> addresses) {
         this.http = http;
@@ -99,8 +113,9 @@ public final class InferenceHttp implements AutoCloseable {
     private static Reply read(HttpResponse<InputStream> response) throws IOException {
         ByteArrayOutputStream body = new ByteArrayOutputStream();
         try (InputStream in = response.body()) {
-            copy(in, body);
-            return new Reply(response.statusCode(), response.headers(), parse(body));
+            return copy(in, body)
+                    ? new Reply(response.statusCode(), response.headers(), parse(body))
+                    : new Reply(413, response.headers(), TOO_LARGE);
         } catch (IOException broken) {
             body.write('}');
             JsonNode late = parse(body);
@@ -115,7 +130,8 @@ public final class InferenceHttp implements AutoCloseable {
         }
     }
 
-    private static void copy(InputStream in, ByteArrayOutputStream body) throws IOException {
+    /** False if the body exceeds the limit. */
+    private static boolean copy(InputStream in, ByteArrayOutputStream body) throws IOException {
         byte[] buffer = new byte[READ_BYTES];
         while (body.size() <= MAX_RESPONSE_BYTES) {
             CompletableFuture<Boolean> arrived =
@@ -130,14 +146,14 @@ public final class InferenceHttp implements AutoCloseable {
             try {
                 int count = in.read(buffer);
                 if (count < 0) {
-                    return;
+                    return true;
                 }
                 body.write(buffer, 0, count);
             } finally {
                 arrived.complete(true);
             }
         }
-        throw new IOException("the response is too large");
+        return false;
     }
 
     private static JsonNode parse(ByteArrayOutputStream body) throws IOException {
