@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
@@ -45,8 +46,12 @@ public abstract sealed class EngineInbox implements StageInbox permits StageEngi
      *     called
      */
     public final boolean start(GenerationStart start) {
+        onArrival(start.ticket().ticket());
         return mailbox.offer(new EngineEvent.Start(start)) == Mailbox.OfferResult.ACCEPTED;
     }
+
+    /** Runs on the caller's thread, before a new session is queued. */
+    protected void onArrival(Ticket ticket) {}
 
     /**
      * Cancels a generation; the stages may cache what they have computed. Its sink may not be

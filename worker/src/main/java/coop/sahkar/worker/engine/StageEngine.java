@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
@@ -137,7 +138,18 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     @Override
+    protected void onArrival(Ticket ticket) {
+        // The other stages must not start another batch of flex work while this one ends its own.
+        if (!ticket.kv().flex()) {
+            meter.standardArrived = true;
+        }
+    }
+
+    @Override
     public boolean offer(StageMessage message) {
+        if (message instanceof StageMessage.Open open) {
+            onArrival(open.ticket().ticket());
+        }
         long now = time.nanoTime();
         Mailbox.OfferResult result = mailbox.offer(new EngineEvent.FromPeer(message, now));
         // After the offer, so that either this call or the next step sees the probe.
@@ -295,7 +307,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 core.tick();
                 meter.markIdle(); // an eviction to disk marks the engine busy
             }
-            if (workerStages.stream().anyMatch(StageMetrics::hasStandardSessions)) {
+            meter.standardArrived = false;
+            if (meter.hasFlexSessions()
+                    && workerStages.stream().anyMatch(StageMetrics::hasStandardSessions)) {
                 core.preemptFlex();
             }
             core.speculate();

@@ -62,6 +62,10 @@ public final class StageMetrics {
 
     final AtomicInteger kvReserved = new AtomicInteger();
     volatile int standardSessions;
+
+    /** Whether a session that is not idle-only waits in the mailbox. Any thread may set it. */
+    public volatile boolean standardArrived;
+
     volatile StageStats.Flex flex = new StageStats.Flex(0, 0, 0);
     final AtomicInteger cachedSessions = new AtomicInteger();
     final AtomicInteger cachedCells = new AtomicInteger();
@@ -261,9 +265,13 @@ public final class StageMetrics {
         slowestNanos = Math.max(slowestNanos, nanos);
     }
 
-    /** True if the stage has a session that is not idle-only work. */
+    /** True if the stage has, or is about to open, a session that is not idle-only work. */
     public boolean hasStandardSessions() {
-        return standardSessions > 0;
+        return standardSessions > 0 || standardArrived;
+    }
+
+    public boolean hasFlexSessions() {
+        return flex.sessions() > 0;
     }
 
     public StageStats snapshot(int kvCells, int queuedRows, long nowNanos) {
