@@ -89,6 +89,14 @@ public record Ticket(
         require(next == blockCount, "a route must cover all blocks");
     }
 
+    /** True if the route has this worker with the same layers. */
+    public boolean hasStage(RouteStage stage) {
+        return stages.stream()
+                .anyMatch(other ->
+                        other.workerId().equals(stage.workerId())
+                                && other.span().equals(stage.span()));
+    }
+
     /** Returns a copy with the given tail key. */
     public Ticket withTailKey(ByteString key) {
         return with(epoch, stages, required, key, servedBy, kv);

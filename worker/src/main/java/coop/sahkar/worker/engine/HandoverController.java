@@ -261,7 +261,7 @@ final class HandoverController {
         handover.held.clear();
         List<RouteStage> stages = next.ticket().stages();
         for (int stage = 1; stage < stages.size(); stage++) {
-            if (!isOnRoute(stages.get(stage), session.ticket())) {
+            if (!session.ticket().hasStage(stages.get(stage))) {
                 handover.held.put(stage, 0);
                 links.send(stages.get(stage), new StandbyOpen(open.forStage(stage)));
             }
@@ -312,13 +312,5 @@ final class HandoverController {
         }
         PastTurn past = session.pastTurn();
         return past == null ? 0 : Math.min(session.held(), past.tokens().length - 1);
-    }
-
-    /** True if the route has this worker with the same layers. */
-    static boolean isOnRoute(RouteStage stage, Ticket route) {
-        return route.stages().stream()
-                .anyMatch(other ->
-                        other.workerId().equals(stage.workerId())
-                                && other.span().equals(stage.span()));
     }
 }

@@ -1044,7 +1044,7 @@ public final class StageCore {
     private void onCachedStageLeaving(@Nullable StageSession session, HandoverReport report) {
         RouteStage leaving = report.ticket().ticket().stages().get(report.sender());
         if (session != null
-                && HandoverController.isOnRoute(leaving, session.ticket())
+                && session.ticket().hasStage(leaving)
                 && !leaving.workerId().equals(session.self().workerId())) {
             onWorkerLeaving(session, leaving.workerId());
         } else {
@@ -1215,7 +1215,7 @@ public final class StageCore {
     /** Closes the session on the stages that the new route no longer uses. */
     private void closeDropped(Ticket old, Ticket next) {
         for (RouteStage stage : old.stages()) {
-            if (!HandoverController.isOnRoute(stage, next)) {
+            if (!next.hasStage(stage)) {
                 outbox.send(stage, new Close(old.session(), old.epoch(), 0, true));
             }
         }

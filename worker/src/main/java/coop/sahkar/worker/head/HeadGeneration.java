@@ -223,6 +223,11 @@ public final class HeadGeneration {
         return fed;
     }
 
+    /** The positions that every stage is known to hold. */
+    public int ackedPositions() {
+        return acked;
+    }
+
     /** The committed tokens that are yet to be fed. */
     public int unfedRows() {
         return known - fed;

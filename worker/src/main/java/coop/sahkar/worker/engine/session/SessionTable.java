@@ -8,6 +8,7 @@ import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.boundarylog.LogBudget;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.PastTurn;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.SequencePool;
@@ -256,13 +257,16 @@ public final class SessionTable {
     }
 
     /**
-     * Finds the longest prefix that a new session shares with another session of the same account;
-     * null for none. Always null in epoch 1, where stages do not report what they hold.
+     * Finds the prefix, shared with another session of the same account, that saves a new session's
+     * stages the most rows; null for none. Always null in epoch 1, where stages do not report what
+     * they hold.
      */
     public @Nullable SharedPrefix findSharedPrefix(GenerationStart start) {
         Ticket ticket = start.ticket().ticket();
         int maxShared = start.prompt().length + start.committed().length - 1;
         SharedPrefix best = null;
+        long mostSaved = 0;
+
         for (StageSession other :
                 ticket.epoch() > 1 ? cachedAndRunning() : List.<StageSession>of()) {
             PastTurn past = mayShare(other.ticket(), ticket) ? other.pastTurn() : null;
@@ -273,11 +277,26 @@ public final class SessionTable {
                                     .separablePrefix(
                                             Math.min(maxShared, past.commonPrefixLength(start)),
                                             other.committedEnd());
-            if (common >= (best == null ? SharedPrefix.MIN_POSITIONS : best.positions())) {
+            long saved = common < SharedPrefix.MIN_POSITIONS ? 0 : rowsSaved(other, common, ticket);
+            if (saved > 0 && saved >= mostSaved) {
+                mostSaved = saved;
+
                 best = new SharedPrefix(other.id(), other.epoch(), common);
             }
         }
         return best;
+    }
+
+    /**
+     * Counts the rows that a route's stages can copy from a session at this head. A downstream
+     * stage has them only if it is on that session's route too, and has computed them by now.
+     */
+    private static long rowsSaved(StageSession source, int common, Ticket route) {
+        HeadGeneration running = source.generation();
+        int downstream = running == null ? common : Math.min(common, running.ackedPositions());
+        return common
+                + downstream
+                        * route.stages().stream().skip(1).filter(source.ticket()::hasStage).count();
     }
 
     /** Returns the cached sessions, oldest first, followed by the running ones. */

@@ -167,6 +167,41 @@ class TurnsFuzzTest {
     }
 
     @Test
+    void aSharedPrefixIsCopiedFromASessionOnTheSameRoute() {
+        List<RouteStage> route = Routes.even(2);
+        List<RouteStage> other = List.of(route.getFirst(), SpareRouting.spares(route, 1).getLast());
+        RingSimulation ring = ring(2, 100_000).with(route, 1000, 4);
+        ring.with(other.subList(1, 2), 1000, 4);
+        runTurn(ring, newChat(2), route, sharedPrompt(2));
+        runTurn(ring, newChat(4), other, sharedPrompt(4));
+        runTurn(ring, newChat(6), route, sharedPrompt(6));
+        assertThat(ring.worker("w1").stats().rowsReused()).isEqualTo(200);
+    }
+
+    @Test
+    void aSharedPrefixIsNotCopiedFromASessionThatHasItOnlyAtTheHead() {
+        RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
+        runTurn(ring, newChat(2), Routes.even(3), sharedPrompt(2));
+        int before = computed(ring).getFirst();
+        startTurn(ring, new Chat(4), Routes.even(3), sharedPrompt(4)); // epoch 1 copies nothing
+        while (computed(ring).getFirst() < before + 200 && ring.step()) {}
+        runTurn(ring, newChat(6), Routes.even(3), sharedPrompt(6));
+        assertThat(ring.workers.values())
+                .allSatisfy(worker -> assertThat(worker.stats().rowsReused()).isEqualTo(200));
+    }
+
+    private static Chat newChat(long session) {
+        Chat chat = new Chat(session);
+        chat.epoch = 1;
+        return chat;
+    }
+
+    /** Returns 200 tokens that all such prompts share, followed by the session's own. */
+    private static int[] sharedPrompt(int session) {
+        return concat(Routes.prompt(200, 5), new int[] {session, 7, 8, 9});
+    }
+
+    @Test
     void prefixesAreNotSharedAcrossAccounts() {
         RingSimulation ring = ring(2, 100_000).with(Routes.even(3), 1000, 4);
         int[] instructions = Routes.prompt(200, 5);
