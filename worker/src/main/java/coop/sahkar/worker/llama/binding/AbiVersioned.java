@@ -120,7 +120,10 @@ final class AbiVersioned extends LlamaAbi {
         super.setModelParams(params, placement, arena);
         params.set("tensor_buft_overrides", overrides.of(placement, arena));
         params.set("kv_overrides", keepAccents(arena));
-        params.set("load_mode", LOAD_MODE_READ);
+                params.set("load_mode", LOAD_MODE_READ);
+        // With weights that are repacked for AMX, some architectures abort, and others yield NaN.
+        params.set("use_extra_bufts", !usesAmx(symbols()));
+
         if (placement.shares().stream().anyMatch(share -> share.card().shared())) {
             // With an integrated GPU, the default would load the tables that are planned as disk
             // space.
@@ -140,6 +143,17 @@ final class AbiVersioned extends LlamaAbi {
                 split.setAtIndex(JAVA_FLOAT, i, share.layers());
             }
             params.set("devices", devices).set("tensor_split", split);
+        }
+    }
+
+        /** Synchronized, because llama.cpp builds that text in a static buffer. */
+    private static synchronized boolean usesAmx(Symbols symbols) {
+        try {
+            MemorySegment features =
+                    (MemorySegment) symbols.of("llama_print_system_info", ADDRESS).invokeExact();
+            return features.reinterpret(Long.MAX_VALUE).getString(0).contains("AMX_INT8 = 1");
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
         }
     }
 

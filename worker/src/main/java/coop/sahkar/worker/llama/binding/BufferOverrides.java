@@ -11,15 +11,8 @@ import java.util.stream.IntStream;
 /** Builds llama.cpp's {@code tensor_buft_overrides}, which keep tensors in host memory. */
 final class BufferOverrides {
     private static final String EMBEDDING_OR_OUTPUT = "^(token_embd|output)\\.weight$";
-
-    /**
-     * These have a matrix for each attention head, and get permuted rows. Without a GPU, llama.cpp
-     * would repack them for Intel's AMX, which takes only contiguous rows, and abort the process.
-     */
-    private static final String PER_HEAD = "\\.attn_(k_b|v_b|output_a)\\.weight$";
-
     private static final int TENSOR_ALIGNMENT = 64;
-    private static final int MAX_OVERRIDES = 4;
+    private static final int MAX_OVERRIDES = 3;
 
     private final Symbols symbols;
 
@@ -34,10 +27,6 @@ final class BufferOverrides {
         try {
             if (!placement.outputOnGpu()) {
                 overrides.setAtIndex(ADDRESS, next++, arena.allocateFrom(EMBEDDING_OR_OUTPUT));
-                overrides.setAtIndex(ADDRESS, next++, plainHostBufferType(arena));
-            }
-            if (placement.gpuLayers() == 0) {
-                overrides.setAtIndex(ADDRESS, next++, arena.allocateFrom(PER_HEAD));
                 overrides.setAtIndex(ADDRESS, next++, plainHostBufferType(arena));
             }
             if (placement.pageableExpertLayers() > 0) { // the first match counts
