@@ -120,7 +120,7 @@ final class AbiVersioned extends LlamaAbi {
         super.setModelParams(params, placement, arena);
         params.set("tensor_buft_overrides", overrides.of(placement, arena));
         params.set("kv_overrides", keepAccents(arena));
-                params.set("load_mode", LOAD_MODE_READ);
+        params.set("load_mode", LOAD_MODE_READ);
         // With weights that are repacked for AMX, some architectures abort, and others yield NaN.
         params.set("use_extra_bufts", !usesAmx(symbols()));
 
@@ -146,7 +146,7 @@ final class AbiVersioned extends LlamaAbi {
         }
     }
 
-        /** Synchronized, because llama.cpp builds that text in a static buffer. */
+    /** Synchronized, because llama.cpp builds that text in a static buffer. */
     private static synchronized boolean usesAmx(Symbols symbols) {
         try {
             MemorySegment features =
