@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.config;
 
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.external.EngineStatus;
 import java.util.List;
 
 /**
@@ -53,6 +54,9 @@ public interface WorkerListener {
 
     /** The hosted shards have changed. Poll {@code WorkerNode.shards} for fetch progress. */
     default void onShardsChanged(List<ShardStatus> shards) {}
+
+    /** The external engine's state has changed. Poll {@code WorkerNode.engineStatus} for counters. */
+    default void onEngineChanged(EngineStatus status) {}
 
     /**
      * The pool has quarantined the worker, or has ended that.

@@ -3,9 +3,11 @@ package coop.sahkar.worker.agent.config;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.worker.external.EngineOptions;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,6 +41,7 @@ import org.jspecify.annotations.Nullable;
  * @param owner the ledger account that receives the earnings; empty for the worker's own account
  * @param joinToken a token for joining a co-operative at startup; null if the worker has joined or
  *     uses plaintext
+ * @param engine the external engine that the worker lends instead of memory and GPUs
  */
 public record WorkerOptions(
         @Nullable String name,
@@ -66,7 +69,8 @@ public record WorkerOptions(
         boolean portMapping,
         String machineName,
         String owner,
-        @Nullable JoinToken joinToken) {
+        @Nullable JoinToken joinToken,
+        Optional<EngineOptions> engine) {
     private static final String LOOPBACK = "127.0.0.1";
 
     /** The value of {@code diskBytes} if the donor has set no limit. */
@@ -92,7 +96,7 @@ public record WorkerOptions(
         codecs = List.copyOf(codecs);
         require(!coordinators.isEmpty(), "a worker needs at least one coordinator, host:port");
         require(port >= 0 && port <= MAX_PORT, "the port must be from 0 to 65535, not " + port);
-        require(memoryBytes > 0, "the memory to lend must be greater than zero");
+        require(memoryBytes > 0 || engine.isPresent(), "the memory to lend must be greater than zero");
         require(diskBytes > 0, "the disk space to lend must be greater than zero");
         require(logDiskBytes >= 0, "the disk space for hidden states cannot be negative");
         require(cacheDiskBytes >= 0, "the disk space for cached chats cannot be negative");
@@ -154,6 +158,7 @@ public record WorkerOptions(
         private String machineName = "";
         private String owner = "";
         private @Nullable JoinToken joinToken;
+        private @Nullable EngineOptions engine;
 
         private Builder(Path data, List<String> coordinators, Machine machine) {
             this.data = data;
@@ -300,6 +305,12 @@ public record WorkerOptions(
             return this;
         }
 
+        /** Lends an external engine, and no memory or GPU; null to serve layers. */
+        public Builder engine(@Nullable EngineOptions value) {
+            engine = value;
+            return this;
+        }
+
         /**
          * Builds the options.
          *
@@ -313,7 +324,7 @@ public record WorkerOptions(
                     bindHost,
                     port,
                     advertisedHost,
-                    memoryBytes,
+                    engine == null ? memoryBytes : 0,
                     diskBytes,
                     logDiskBytes,
                     cacheDiskBytes,
@@ -323,7 +334,7 @@ public record WorkerOptions(
                     codecs,
                     libraryDirectory,
                     home,
-                    gpu,
+                    engine == null ? gpu : GpuOffload.OFF,
                     dedicatedProcess,
                     decodeBytesPerSecond,
                     metrics,
@@ -332,7 +343,8 @@ public record WorkerOptions(
                     portMapping,
                     machineName,
                     owner,
-                    joinToken);
+                    joinToken,
+                    Optional.ofNullable(engine));
         }
     }
 

@@ -107,6 +107,7 @@ public final class WorkerCommand extends Subcommand {
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
     @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
+    @Mixin private ExternalEngineOptions engine = new ExternalEngineOptions();
 
     @Mixin
     @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
@@ -618,6 +619,7 @@ public final class WorkerCommand extends Subcommand {
                                                 ? bind.advertised().host()
                                                 : current.advertised().getFirst())
                                 .library(llama)
+                                .engine(engine.resolve().orElse(null))
                                 .gpu(
                                         controls.gpu()
                                                 .onCards(controls.gpuCards())
