@@ -131,6 +131,17 @@ public final class LlamaModel implements AutoCloseable {
         return load(library, file, WeightPlacement.CPU, false, WeightLoading.MAPPED, () -> false);
     }
 
+    /** Loads a file's tokenizer. Only {@link #vocabulary} and {@link #close} may be called. */
+    public static LlamaModel loadVocabulary(LlamaLibrary library, Path file) throws StageException {
+        return load(
+                library,
+                file,
+                WeightPlacement.CPU,
+                false,
+                WeightLoading.VOCABULARY_ONLY,
+                () -> false);
+    }
+
     static LlamaModel load(
             LlamaLibrary library,
             Path file,
@@ -162,7 +173,9 @@ public final class LlamaModel implements AutoCloseable {
             LOAD_LOCK.unlock();
         }
         LlamaModel model = new LlamaModel(library, file, placement, loadMtp, raw);
-        model.checkSupported();
+        if (weights != WeightLoading.VOCABULARY_ONLY) {
+            model.checkSupported();
+        }
         return model;
     }
 

@@ -90,7 +90,7 @@ public final class ManifestBuilder {
             tensors.add(TensorEntry.of(model.tensors().get(i), digests.get(i)));
         }
         Metadata metadata = metadata();
-        KeyValueSection keyValues = keyValues();
+        KeyValueSection keyValues = keyValues(model);
         GgufManifest manifest =
                 new GgufManifest(
                         name,
@@ -181,7 +181,8 @@ public final class ManifestBuilder {
         return builder.build();
     }
 
-    private KeyValueSection keyValues() {
+    /** Locates and hashes a model's key-value section. */
+    public static KeyValueSection keyValues(GgufModel model) {
         MessageDigest digest = Sha256.newDigest();
         digest.update(model.metadata().encodedShared());
         return new KeyValueSection(

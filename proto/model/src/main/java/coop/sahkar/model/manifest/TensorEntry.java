@@ -20,7 +20,7 @@ public record TensorEntry(
         shape = List.copyOf(shape);
     }
 
-    static TensorEntry of(GgufTensor tensor, String sha256) {
+    public static TensorEntry of(GgufTensor tensor, String sha256) {
         return new TensorEntry(
                 tensor.name(),
                 tensor.type(),

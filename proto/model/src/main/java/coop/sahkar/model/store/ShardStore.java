@@ -1,5 +1,6 @@
 package coop.sahkar.model.store;
 
+import coop.sahkar.model.store.piece.TensorCatalog;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.Metadata;
@@ -242,6 +243,34 @@ public final class ShardStore {
         }
     }
 
+    /** Downloads a model's key-value section unless it is on disk, and pins it. */
+    public StoredFile obtainKeyValues(GgufManifest manifest, List<String> sources)
+            throws StoreException, InterruptedException {
+        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
+            return obtainKeyValues(manifest, fetcher, new Cancellation());
+        }
+    }
+
+    /** Copies a model's key-value section from a catalog on this machine, and pins it. */
+    public StoredFile copyKeyValues(GgufManifest manifest, TensorCatalog from)
+            throws StoreException, InterruptedException {
+        try (PieceFetcher fetcher =
+                new PieceFetcher(manifest.id(), List.of(new LocalSource(from)), policy, time)) {
+            return obtainKeyValues(manifest, fetcher, new Cancellation());
+        }
+    }
+
+    private StoredFile obtainKeyValues(
+            GgufManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        return store.obtain(
+                StoredKey.keyValues(manifest.id()),
+                layout(keyValues(manifest)),
+                fetcher,
+                FetchProgress.NONE,
+                cancellation);
+    }
+
     private PieceFetcher fetcher(GgufManifest manifest, List<String> sources) {
         return fetcherOf(manifest, Sources.open(sources, manifest, policy, transport, time));
     }
@@ -270,10 +299,7 @@ public final class ShardStore {
         if (!manifest.needsTokenizer(span)) {
             return manifest.metadata();
         }
-        ShardLayout layout = layout(keyValues(manifest));
-        StoredKey key = StoredKey.keyValues(manifest.id());
-        try (StoredFile stored =
-                store.obtain(key, layout, fetcher, FetchProgress.NONE, cancellation)) {
+        try (StoredFile stored = obtainKeyValues(manifest, fetcher, cancellation)) {
             String description = "the key-value section of " + manifest.shortId();
             return Metadata.map(stored.path(), description);
         } catch (GgufException e) {

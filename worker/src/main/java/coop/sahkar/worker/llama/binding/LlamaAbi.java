@@ -144,6 +144,7 @@ public abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
                 case READ -> {}
                 case MAPPED -> mapWeights(params);
                 case NONE -> params.set("no_alloc", true);
+                case VOCABULARY_ONLY -> params.set("vocab_only", true);
             }
             return (MemorySegment)
                     loadModel.invokeExact(Symbols.path(arena, path), params.memory());

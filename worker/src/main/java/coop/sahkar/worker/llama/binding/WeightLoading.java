@@ -5,5 +5,7 @@ public enum WeightLoading {
     READ,
     MAPPED,
     /** The model serves only to measure compute buffers. */
-    NONE
+    NONE,
+    /** Only the tokenizer is loaded, and the file needs no tensors. */
+    VOCABULARY_ONLY
 }
