@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.control.models.KeyValueSections;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
@@ -365,6 +366,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 liveness,
                 this::coordinators,
                 adoptedModels,
+                new KeyValueSections(log, this::sourcesOf, identity.transport(), time),
                 unixMillis);
     }
 

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.tunnel.ModelSources;
@@ -63,8 +65,11 @@ record RelayComponents(
         Stream<String> holders =
                 workers.stream()
                         .filter(worker ->
-                                worker.onDisk().stream()
-                                        .anyMatch(held -> held.modelId().equals(modelId)))
+                                Stream.concat(
+                                                worker.onDisk().stream().map(HeldShard::modelId),
+                                                // An engine's worker has the key-value section.
+                                                worker.shards().stream().map(ShardStatus::modelId))
+                                        .anyMatch(modelId::equals))
                         .limit(ModelRecord.MAX_SOURCES)
                         .flatMap(worker ->
                                 manager

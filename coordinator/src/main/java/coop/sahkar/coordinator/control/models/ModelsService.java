@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.control.models;
 
+import coop.sahkar.model.store.piece.ManifestCodec;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.proto.v1.FetchChunk;
+import java.io.IOException;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.control.status.PoolStatusView;
 import coop.sahkar.coordinator.liveness.Liveness;
@@ -74,6 +78,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     private final Liveness liveness;
     private final Supplier<List<String>> coordinators;
     private final AdoptedModels adopted;
+    private final KeyValueSections sections;
     private final LongSupplier unixMillis;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
@@ -91,7 +96,9 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             Liveness liveness,
             Supplier<List<String>> coordinators,
             AdoptedModels adopted,
+            KeyValueSections sections,
             LongSupplier unixMillis) {
+        this.sections = sections;
         this.adopted = adopted;
         this.log = log;
         this.statusView = statusView;
@@ -267,6 +274,26 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     @Override
     public void getManifest(GetManifestRequest request, StreamObserver<Manifest> out) {
         respond(out, () -> manifest(request.getModelId()));
+    }
+
+    @Override
+    public void getKeyValues(GetManifestRequest request, StreamObserver<FetchChunk> out) {
+        respond(out, () -> FetchChunk.newBuilder().setData(keyValues(request.getModelId())).build());
+    }
+
+    private ByteString keyValues(String modelId) {
+        try {
+            return sections.get(ManifestCodec.decode(manifest(modelId)));
+        } catch (StoreException | IOException e) {
+            // The cause names sources, which only operators may see.
+            LOG.warn("the tokenizer of {} cannot be fetched: {}", modelId, e.getMessage());
+            throw failure(
+                    Status.UNAVAILABLE,
+                    "no source of the model is online; an operator must publish it again");
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+            throw failure(Status.UNAVAILABLE, "this coordinator is shutting down");
+        }
     }
 
     private Manifest manifest(String modelId) {

@@ -1,5 +1,6 @@
 package coop.sahkar.model.store;
 
+import java.nio.ByteBuffer;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.piece.ManifestCodec;
@@ -98,6 +99,17 @@ public final class ModelsClient {
                 "there is no manifest of " + modelId,
                 CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
                 stub -> stub.getManifest(request));
+    }
+
+    /** Fetches a model's key-value section, without verifying it. */
+    ByteBuffer keyValues(String modelId) throws StoreException, InterruptedException {
+        GetManifestRequest request = GetManifestRequest.newBuilder().setModelId(modelId).build();
+        return callWithRetry(
+                        "the tokenizer cannot be fetched",
+                        CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
+                        stub -> stub.getKeyValues(request))
+                .getData()
+                .asReadOnlyByteBuffer();
     }
 
     /**

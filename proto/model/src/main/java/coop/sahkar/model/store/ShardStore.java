@@ -243,10 +243,11 @@ public final class ShardStore {
         }
     }
 
-    /** Downloads a model's key-value section unless it is on disk, and pins it. */
-    public StoredFile obtainKeyValues(GgufManifest manifest, List<String> sources)
+    /** Gets a model's key-value section from a coordinator unless it is on disk, and pins it. */
+    public StoredFile obtainKeyValues(GgufManifest manifest, ModelsClient coordinators)
             throws StoreException, InterruptedException {
-        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
+        List<Source> sources = List.of(new LocalSource(store), new CoordinatorSource(coordinators));
+        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), sources, policy, time)) {
             return obtainKeyValues(manifest, fetcher, new Cancellation());
         }
     }
@@ -356,6 +357,35 @@ public final class ShardStore {
             position += part.remaining();
         }
         return new ShardLayout(plan.fileBytes(), header, placed);
+    }
+
+    /** Has only the key-value section. */
+    private record CoordinatorSource(ModelsClient client) implements Source {
+        @Override
+        public String address() {
+            return "the coordinators";
+        }
+
+        @Override
+        public void read(
+                String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
+                throws SourceException, IOException, InterruptedException {
+            ByteBuffer section;
+            try {
+                section = client.keyValues(modelId);
+            } catch (StoreException e) {
+                throw new SourceException(
+                        SourceException.Kind.UNUSABLE, String.valueOf(e.getMessage()), e);
+            }
+            if (section.remaining() != piece.bytes()) {
+                throw new SourceException(
+                        SourceException.Kind.UNUSABLE, "the section has a different length");
+            }
+            sink.accept(section.slice().position((int) from));
+        }
+
+        @Override
+        public void close() {}
     }
 
     private record CountedSource(Source source, LongConsumer onBytes) implements Source {

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.ModelsClient;
+import java.util.function.Supplier;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
@@ -19,7 +21,7 @@ import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTemplates;
-import coop.sahkar.worker.relay.TunneledSources;
+
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;
@@ -30,18 +32,22 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Function;
+
 
 /**
  * Loads the tokenizer and chat template of a published model without its weights. The key-value
  * section goes into the worker's store, which serves it to peers. Calls block; thread-safe.
+ *
+ * <p>The section comes through a coordinator ({@code Models.GetKeyValues}). A worker without an
+ * assignment has no sources of its own: {@code Models.List} hides them, and the relay carries only
+ * assigned downloads.
  */
 public final class TokenizerLoader {
     private static final String ARCHITECTURE_KEY = "general.architecture";
 
     private final LlamaLibrary library;
     private final ShardStore store;
-    private final Function<List<String>, TunneledSources> sourceConnector;
+    private final Supplier<ModelsClient> coordinators;
     private final Path data;
 
     /** A tokenizer in native memory. Its key-value section is pinned on disk until it is closed. */
@@ -89,33 +95,30 @@ public final class TokenizerLoader {
     /**
      * Creates a loader.
      *
-     * @param sourceConnector connects to the usable sources
+     * @param coordinators supplies a client for the coordinators that the worker knows now
      * @param data the worker's data directory, for a temporary file
      */
     public TokenizerLoader(
             LlamaLibrary library,
             ShardStore store,
-            Function<List<String>, TunneledSources> sourceConnector,
-            Path data) {
+            Supplier<ModelsClient> coordinators, Path data) {
         this.library = library;
         this.store = store;
-        this.sourceConnector = sourceConnector;
+        this.coordinators = coordinators;
         this.data = data;
     }
 
     /**
      * Loads a tokenizer, downloading the key-value section unless it is on disk.
      *
-     * @param sources {@code ModelStatus.sources}, as {@code Models.List} returned them to this
-     *     worker
      * @throws IOException if the manifest is invalid or no source has the section
      * @throws StageException if llama.cpp does not support the tokenizer
      */
-    public Loaded load(Manifest manifest, List<String> sources)
+    public Loaded load(Manifest manifest)
             throws IOException, StageException, InterruptedException {
         GgufManifest model = ManifestCodec.decode(manifest);
-        try (TunneledSources connected = sourceConnector.apply(sources)) {
-            return open(model, store.obtainKeyValues(model, connected.addresses()));
+        try {
+            return open(model, store.obtainKeyValues(model, coordinators.get()));
         } catch (StoreException e) {
             throw new IOException(String.valueOf(e.getMessage()), e);
         }

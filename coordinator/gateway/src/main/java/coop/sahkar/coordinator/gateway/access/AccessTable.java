@@ -436,7 +436,10 @@ public final class AccessTable {
                                     RelayGrpc.getAttachMethod(),
                                     DirectLinksGrpc.getRendezvousMethod()),
                     row("Carry relayed data, read a manifest", ANY_NODE)
-                            .grpc(RelayGrpc.getCarryMethod(), ModelsGrpc.getGetManifestMethod()),
+                            .grpc(
+                                    RelayGrpc.getCarryMethod(),
+                                    ModelsGrpc.getGetManifestMethod(),
+                                    ModelsGrpc.getGetKeyValuesMethod()),
                     row("Check whether a model fits", ANY_NODE)
                             .grpc(ModelsGrpc.getFitForNodeMethod()),
                     row("Publish a model", PUBLISHER_NODE)

@@ -1,19 +1,29 @@
 package coop.sahkar.model.store.fetch;
 
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.PieceTarget;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 
-/** Collects a byte range in memory. It is not verified. */
+/** Collects a byte range in memory. It is not verified, unless {@link #verified} created it. */
 public final class InMemoryTarget implements PieceTarget {
     private static final String UNKNOWN_SHA256 = "0".repeat(64);
 
     private final Piece piece;
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
 
+    private boolean verifies;
+
     public InMemoryTarget(Piece piece) {
         this.piece = piece;
+    }
+
+    /** Creates a target that accepts only bytes with the piece's checksum. */
+    public static InMemoryTarget verified(Piece piece) {
+        InMemoryTarget target = new InMemoryTarget(piece);
+        target.verifies = true;
+        return target;
     }
 
     /**
@@ -53,6 +63,10 @@ public final class InMemoryTarget implements PieceTarget {
 
     @Override
     public boolean verify() {
+        if (verifies && !Sha256.hexOf(bytes()).equals(piece.sha256())) {
+            bytes.reset();
+            return false;
+        }
         return true;
     }
 }
