@@ -571,7 +571,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     /** Returns the sources from which this coordinator can download a model now. */
     public List<String> sourcesOf(String modelId) {
-        return relay.localSources(modelId, log.state(), liveness.snapshot().values());
+        return relay.localSources(modelId, log.state(), liveness.snapshotWithoutEngines().values());
     }
 
     /**

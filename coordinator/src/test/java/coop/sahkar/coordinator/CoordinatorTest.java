@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -484,7 +485,7 @@ class CoordinatorTest {
                         "",
                         Set.of(Capability.ENCODERS),
                         List.of(),
-                        KvTerms.FIXED);
+                        KvTerms.FIXED, EngineCriteria.ANY);
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -558,7 +559,7 @@ class CoordinatorTest {
                         "",
                         Set.of(),
                         List.of(),
-                        KvTerms.FIXED);
+                        KvTerms.FIXED, EngineCriteria.ANY);
         return coordinator.routes().select(query);
     }
 

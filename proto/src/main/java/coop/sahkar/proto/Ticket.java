@@ -111,7 +111,11 @@ public record Ticket(
         return with(epoch, stages, required, tailKey, servedBy, terms);
     }
 
-    public boolean images() {
+    public Ticket withMaxPositions(int positions) {
+ return new Ticket(session, epoch, modelId, blockCount, stages, account, positions, expiresAtMillis, generation, required, tailKey, servedBy, kv);
+}
+
+public boolean images() {
         return required.contains(Capability.IMAGE_ROWS);
     }
 

@@ -163,10 +163,9 @@ public final class LayerAuditor {
         liveness.snapshot()
                 .forEach((id, presence) -> {
                     WorkerRecord record = state.workers().get(id);
-                    if (record == null) {
-                        return;
-                    }
-                    CheckedWorker worker =
+                    if (record == null || presence.traits().lendsEngine()) {
+ workers.remove(id); // no witness can check an engine
+ return; } CheckedWorker worker =
                             workers.computeIfAbsent(id, _ -> new CheckedWorker(presence));
                     worker.observe(presence, now);
                     worker.account =

@@ -196,7 +196,7 @@ public final class LeaseTable {
         lease.lastHeardMillis = nowMillis;
         lease.generation = generation;
         lease.awaitsReport = false;
-        lease.reservations.onReport(nowMillis);
+        lease.reservations.onReport(shards, nowMillis);
         return changed || lease.leaving;
     }
 

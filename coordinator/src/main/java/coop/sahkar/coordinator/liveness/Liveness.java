@@ -57,7 +57,14 @@ public final class Liveness {
                 clockMillis.getAsLong());
     }
 
-    /**
+    /** Like {@link #snapshot}, without the models that external engines serve. */
+public SortedMap<String, WorkerPresence> snapshotWithoutEngines() {
+  SortedMap<String, WorkerPresence> workers = snapshot();
+  workers.replaceAll((_, worker) -> worker.withoutEngines());
+  return workers;
+}
+
+/**
      * Returns the status of the workers that serve or are preparing a shard of the model, by id. A
      * guest is left out if it claims to serve a model that it is not assigned.
      */
@@ -218,7 +225,7 @@ public final class Liveness {
             return false;
         }
         return state.placement().of(id).isEmpty()
-                && !checks.findings(id).cleared()
+                && !worker.traits().lendsEngine() && !checks.findings(id).cleared()
                 && standings(state).needsFirstCheck(id);
     }
 

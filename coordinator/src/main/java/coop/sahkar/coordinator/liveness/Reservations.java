@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
+import java.util.stream.Stream;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import java.util.HashMap;
@@ -31,7 +32,10 @@ final class Reservations {
     /** Sessions that were rerouted, or ended since the last {@link #STALE_REPORTS} reports. */
     private final SequencedMap<SessionId, Reservation> released = new LinkedHashMap<>();
 
-    private static final class Reservation {
+    /** By external engine, the part of its last report that this coordinator has routed. */
+private final Map<ShardKey, UnreportedLoad> ownInReport = new HashMap<>();
+
+private static final class Reservation {
         final int epoch;
         final List<ShardKey> shards;
         final int positions;
@@ -101,8 +105,10 @@ final class Reservations {
         }
     }
 
-    void onReport(long nowMillis) {
-        ended.clear();
+    void onReport(List<ShardStatus> shards, long nowMillis) {
+ ended.clear();
+ ownInReport.clear();
+ shards.stream().filter(ShardStatus::isEngine).forEach(engine -> ownInReport.put(engine.key(), ownLoad(engine)));
         released.values()
                 .removeIf(old -> ++old.reportsSinceRelease > STALE_REPORTS && !old.mayStillRun);
         for (Reservation reservation : active.values()) {
@@ -110,11 +116,23 @@ final class Reservations {
         }
     }
 
-    /** Drops all reservations: a worker that reattached holds none of these sessions. */
+    /**
+ * Counts every session that a report may include. An engine has few slots, so none may stay
+ * taken by a session that has ended; if the count is too high, the head reports that it is full.
+ */
+private UnreportedLoad ownLoad(ShardStatus engine) {
+  UnreportedLoad own = Stream.concat(active.values().stream(), released.values().stream().filter(old -> old.reportsSinceRelease == 0))
+      .filter(reservation -> reservation.shards.contains(engine.key()))
+      .map(reservation -> reservation.times(1))
+      .reduce(UnreportedLoad.NONE, UnreportedLoad::plus);
+  return new UnreportedLoad(Math.min(own.sessions(), engine.sessions()), 0, Math.min(own.flexSessions(), engine.flex().sessions()), 0);
+}
+
+/** Drops all reservations: a worker that reattached holds none of these sessions. */
     void clear() {
         active.clear();
         released.clear();
-        ended.clear();
+        ended.clear(); ownInReport.clear();
     }
 
     /**
@@ -136,12 +154,12 @@ final class Reservations {
 
     /** Returns the load that the last report does not reflect yet, by shard. */
     Map<ShardKey, UnreportedLoad> unreported() {
-        if (active.isEmpty() && ended.isEmpty()) {
+        if (active.isEmpty() && ended.isEmpty() && ownInReport.isEmpty()) {
             return Map.of();
         }
         Map<ShardKey, UnreportedLoad> all = new HashMap<>(ended);
-        for (Reservation reservation : active.values()) {
-            if (!reservation.reported) {
+        ownInReport.forEach((engine, own) -> all.put(engine, new UnreportedLoad(-own.sessions(), 0, -own.flexSessions(), 0)));
+for (Reservation reservation : active.values()) { if (!reservation.reported || reservation.shards.stream().anyMatch(ownInReport::containsKey)) {
                 UnreportedLoad delta = reservation.times(1);
                 reservation.shards.forEach(shard -> all.merge(shard, delta, UnreportedLoad::plus));
             }

@@ -29,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  * @param turns the responses that it has finished as a head
  * @param reasoning what its chat template supports; null unless it is a head that reports this
  * @param flex its idle-only work
+ * @param engine the external engine that serves the whole model in place of a shard, if any
  */
 public record ShardStatus(
         String modelId,
@@ -51,10 +52,30 @@ public record ShardStatus(
         @Nullable StageTime batchTimes,
         TurnCounts turns,
         @Nullable ReasoningSupport reasoning,
-        Flex flex) {
+        Flex flex,
+ Engine engine) {
 
     /** Fewer positions are quickly recomputed. */
     private static final int LONG_CHAT_POSITIONS = 4096;
+
+/**
+ * An inference server that a donor lends. Its {@code kvCells} are the context of one slot.
+ *
+ * @param product such as "Ollama"
+ * @param ownWeights whether its weights may differ from the published file
+ * @param slots how many sessions it runs at once
+ */
+public record Engine(String product, boolean ownWeights, int slots) {
+    /** The worker computes the shard itself. */
+    public static final Engine NONE = new Engine("", false, 0);
+
+    public boolean isPresent() { return slots > 0; }
+}
+
+/** Creates the status of a shard that the worker computes itself. */
+public ShardStatus(String modelId, Span span, Phase phase, long bytesDone, long bytesTotal, String failure, int kvCells, int kvReserved, int sessions, int queuedRows, int decodeMicros, long rowsComputed, TokenTimings timings, RepairStats repairStats, PrefixCacheStats prefixCache, Draft draft, Projector projector, @Nullable StageTime batchTimes, TurnCounts turns, @Nullable ReasoningSupport reasoning, Flex flex) {
+  this(modelId, span, phase, bytesDone, bytesTotal, failure, kvCells, kvReserved, sessions, queuedRows, decodeMicros, rowsComputed, timings, repairStats, prefixCache, draft, projector, batchTimes, turns, reasoning, flex, Engine.NONE);
+}
 
     /**
      * The part of the load that is idle-only work.
@@ -148,7 +169,9 @@ public record ShardStatus(
         return new ShardKey(modelId, span);
     }
 
-    /** True if the shard accepts sessions. */
+    public boolean isEngine() { return engine.isPresent(); }
+
+/** True if the shard accepts sessions. */
     public boolean serving() {
         return phase == Phase.SERVING;
     }

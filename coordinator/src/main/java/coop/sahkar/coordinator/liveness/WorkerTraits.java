@@ -13,6 +13,7 @@ import java.util.Set;
  * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
  * @param stayMillis about the mean length of its connections; see {@link AvailabilityHistory}
  * @param models the models that its donor allows
+ * @param lendsEngine whether it lends an external engine instead of memory
  */
 public record WorkerTraits(
         Set<Capability> capabilities,
@@ -20,7 +21,7 @@ public record WorkerTraits(
         boolean stopsSoon,
         int unloadIdleSeconds,
         long stayMillis,
-        ModelFilter models) {
+        ModelFilter models, boolean lendsEngine) {
 
     /** The stay of a worker that has hardly ever left. */
     public static final long UNLIMITED_STAY = Long.MAX_VALUE;
@@ -50,7 +51,7 @@ public record WorkerTraits(
                 stopsSoon,
                 unloadIdleSeconds,
                 UNLIMITED_STAY,
-                ModelFilter.ALL);
+                ModelFilter.ALL, false);
     }
 
     /** Returns the traits of a worker without a schedule or a list of architectures. */
@@ -69,18 +70,19 @@ public record WorkerTraits(
                 newStopsSoon,
                 newUnloadIdleSeconds,
                 stayMillis,
-                models);
+                 models, lendsEngine);
     }
 
     public WorkerTraits withStay(long millis) {
         return new WorkerTraits(
-                capabilities, architectures, stopsSoon, unloadIdleSeconds, millis, models);
+                capabilities, architectures, stopsSoon, unloadIdleSeconds, millis,  models, lendsEngine);
     }
 
     public WorkerTraits withModels(ModelFilter filter) {
         return new WorkerTraits(
-                capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, filter);
-    }
+                capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, filter, lendsEngine); }
+
+public WorkerTraits withEngine(boolean lends) { return new WorkerTraits(capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, models, lends); }
 
     /** True if its connections last long enough for a stage of a primary chain. */
     public boolean isSteady() {

@@ -154,7 +154,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                 return;
             }
             PoolState state = log.state();
-            SortedMap<String, WorkerPresence> presence = liveness.snapshot();
+            SortedMap<String, WorkerPresence> presence = liveness.snapshotWithoutEngines();
             pollSourcesOnWorkerLoss(presence);
             liveness.availability().observe(presence.values(), time.unixMillis());
             PlacementSnapshot snapshot =

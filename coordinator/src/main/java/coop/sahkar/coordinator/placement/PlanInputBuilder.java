@@ -39,7 +39,7 @@ final class PlanInputBuilder {
             String id = presence.workerId();
             WorkerRecord worker = state.workers().get(id);
             boolean isLeaving = presence.state() == State.LEAVING;
-            if (worker == null || !(isLeaving || isPlannable(state, presence))) {
+            if (worker == null || presence.traits().lendsEngine() || !(isLeaving || isPlannable(state, presence))) {
                 continue;
             }
             boolean lends = isLeaving || !barred.contains(id);

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import java.util.SortedMap;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ScanCache;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -79,8 +81,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
             if (outlook == RouteOutlook.LOADING || allowed.isPlacedOnlyWithGuests()) {
                 return new RouteResult.NoRoute(problem, outlook);
             }
-            Availability availability = availability(allowed);
-            return switch (availability.state()) {
+            Availability availability = availability(allowed, request.engines()); return switch (availability.state()) {
                 case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
                 case MODEL_STATE_READY -> selector.select(request); // It may have just become so.
                 default -> new RouteResult.NoRoute(problem, outlook);
@@ -113,8 +114,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         if (allowed.isPlacedOnlyWithGuests()) {
             return result;
         }
-        Availability availability = availability(allowed);
-        if (availability.isUnloaded()) {
+        Availability availability = availability(allowed, query.engines()); if (availability.isUnloaded()) {
             return loading(availability);
         }
         boolean reloading =
@@ -130,15 +130,10 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     }
 
     /** A list of accounts waits for the whole model's load, since no shard is placed for it. */
-    private Availability availability(AllowedWorkers allowed) {
-        ModelRecord model = allowed.model();
-        return allowed.namesAccounts()
-                ? availability(model)
-                : Availability.of(
-                        allowed.state(),
-                        model,
-                        liveness.holders(model.id()),
-                        allowed::contains,
+    private Availability availability(AllowedWorkers allowed, EngineCriteria engines) { ModelRecord model = allowed.model();
+SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+holders.values().removeIf(worker -> worker.engine(model.id()).filter(report -> !allowed.contains(worker.workerId()) || !engines.allows(worker.workerId(), report.engine())).isPresent());
+return Availability.of(allowed.state(), model, holders, id -> allowed.namesAccounts() || allowed.contains(id),
                         plan,
                         unixMillis.getAsLong());
     }
@@ -149,7 +144,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
      */
     public boolean isServed(ModelRecord model) {
         AllowedWorkers byDefault = allowed(model, List.of());
-        return (byDefault.isPlacedOnlyWithGuests() ? availability(model) : availability(byDefault))
+        return (byDefault.isPlacedOnlyWithGuests() ? availability(model) : availability(byDefault, EngineCriteria.ANY))
                 .readiness()
                 .ready();
     }

@@ -121,7 +121,7 @@ public final class PoolRouteSelector implements RouteSelector {
         int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
                 new RouteRequirements(
-                        allowed, holders, required(request, allowed, holders), request.kv());
+                        allowed, holders, required(request, allowed, holders), request.kv(), request.engines());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -143,7 +143,7 @@ public final class PoolRouteSelector implements RouteSelector {
                         .withOneWorker(model.minStages() <= 1);
         List<StageOffer> draining = needs.capable(candidates(needs, request, Phase.DRAINING));
         Optional<Router.Route> route =
-                search(needs, offers, draining, request.session() != null, terms);
+                exceedsEveryRoute(needs, offers, positions) ? Optional.empty() : search(needs, offers, draining, request.session() != null, terms);
         if (route.isEmpty()) {
             return new RouteResult.NoRoute(
                     needs.unsupported(candidates)
@@ -153,7 +153,13 @@ public final class PoolRouteSelector implements RouteSelector {
                 issuer.issue(request, id, positions, needs, route.get().stages()));
     }
 
-    /**
+    /** A session starts on an engine that it may outgrow only if it could then move on. */
+private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffer> offers, int positions) {
+  return offers.stream().anyMatch(o -> o.kvCells() < positions && needs.engine(o.workerId()).isPresent())
+      && maxPositions(needs, offers, positions) < positions;
+}
+
+/**
      * Finds the cheapest route, through outgoing shards, or unsteady, doubtful or leaving workers,
      * only if it must.
      *

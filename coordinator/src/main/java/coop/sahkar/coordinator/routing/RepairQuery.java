@@ -11,9 +11,10 @@ import java.util.Set;
  * @param epoch the epoch of the new route, greater than that of {@code current}
  * @param headPolicy whether a surviving head may be replaced
  * @param preferred the ids of workers to which the head has already replayed the session
+ * @param engines the external engines that may take over the whole route
  */
 public record RepairQuery(
-        Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy, Set<String> preferred) {
+        Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy, Set<String> preferred, EngineCriteria engines) {
     /** Whether a surviving head may be replaced. */
     public enum HeadPolicy {
         /** The head stays: it made the request and drives the session. */
@@ -29,8 +30,8 @@ public record RepairQuery(
         preferred = Set.copyOf(preferred);
     }
 
-    /** Creates a request that prefers no replacement. */
+    /** Creates a request for shards that prefers no replacement. */
     public RepairQuery(Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy) {
-        this(current, lost, epoch, headPolicy, Set.of());
+        this(current, lost, epoch, headPolicy, Set.of(), EngineCriteria.NONE);
     }
 }

@@ -25,6 +25,7 @@ import org.jspecify.annotations.Nullable;
  * @param needs the capabilities that every worker must have
  * @param servedBy whose workers may be used; see {@code WorkerStandings.allows}
  * @param kv how the session competes for KV cache
+ * @param engines the external engines that may serve it
  */
 public record RouteQuery(
         String model,
@@ -37,7 +38,7 @@ public record RouteQuery(
         String cacheScope,
         Set<Capability> needs,
         List<String> servedBy,
-        KvTerms kv) {
+        KvTerms kv, EngineCriteria engines) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token, so that
@@ -71,7 +72,7 @@ public record RouteQuery(
                 "",
                 Set.of(),
                 List.of(),
-                KvTerms.FIXED);
+                KvTerms.FIXED, EngineCriteria.ANY);
     }
 
     /** Returns a copy that resumes a session cached on {@code holders}. */
@@ -99,8 +100,7 @@ public record RouteQuery(
                 epoch,
                 scope,
                 needs,
-                servedBy,
-                kv);
+                servedBy, kv, engines);
     }
 
     public RouteQuery withKv(KvTerms terms) {
@@ -123,8 +123,7 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 needs,
-                servedBy,
-                kv);
+                servedBy, kv, engines);
     }
 
     boolean isPaused() {
@@ -142,8 +141,7 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 needs,
-                accounts,
-                kv);
+                accounts, kv, engines);
     }
 
     long affinityBonusMicros() {
@@ -177,7 +175,6 @@ public record RouteQuery(
                 last,
                 cacheScope,
                 newNeeds,
-                servedBy,
-                terms);
+                servedBy, terms, engines);
     }
 }

@@ -30,7 +30,7 @@ record RouteRequirements(
         AllowedWorkers allowed,
         SortedMap<String, WorkerPresence> holders,
         Set<Capability> required,
-        KvTerms kv) {
+        KvTerms kv, EngineCriteria engines) {
     private static final int MAX_NAMED_WORKERS = 3;
     static final int RETRY_MILLIS = 1000;
 
@@ -46,9 +46,19 @@ record RouteRequirements(
     List<StageOffer> candidates(ShardStatus.Phase phase) {
 
         return StageOffers.of(state(), model(), holders, phase, kv.flex()).stream()
-                .filter(offer -> allowed.contains(offer.workerId()))
-                .toList();
-    }
+                .filter(offer -> mayUse(offer.workerId())).toList(); }
+
+/** True if {@code served_by} allows the worker, and the request its external engine. */
+boolean mayUse(String workerId) {
+  return allowed.contains(workerId) && engine(workerId).map(report -> engines.allows(workerId, report.engine())).orElse(true);
+}
+
+/** Returns the report of the external engine with which a worker serves the model. */
+Optional<ShardStatus> engine(String workerId) {
+  return Optional.ofNullable(holders.get(workerId)).flatMap(worker -> worker.engine(model().id()));
+}
+
+RouteRequirements withEngines(EngineCriteria criteria) { return new RouteRequirements(allowed, holders, required, kv, criteria); }
 
     /** Returns the candidates that have every required capability. */
     List<StageOffer> capable(List<StageOffer> candidates) {
@@ -57,7 +67,7 @@ record RouteRequirements(
 
     /** True if a stage of the current route may stay. */
     boolean allows(String workerId, Span span) {
-        return allowed.contains(workerId) && problem(workerId, span).isEmpty();
+        return mayUse(workerId) && problem(workerId, span).isEmpty();
     }
 
     /** True if the offers form a route that has this many positions free. */
@@ -84,12 +94,17 @@ record RouteRequirements(
             List<StageOffer> offers,
             int maxPositions,
             Function<List<StageOffer>, Optional<R>> search) {
-        if (!kv.grows()) {
-            return search.apply(offers);
-        }
+        
         int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
-        return search.apply(offers.stream().map(o -> o.plusReserved(unreserved)).toList());
-    }
+        return search.apply(offers.stream().map(o -> engine(o.workerId()).isPresent() ? forSlot(o, maxPositions) : o.plusReserved(unreserved)).toList()); }
+
+/**
+ * A free slot also takes a session that may outgrow it, and then moves. A session of one
+ * position only tokenizes, which needs no slot.
+ */
+private StageOffer forSlot(StageOffer engine, int maxPositions) {
+  return maxPositions == 1 || (engine.hasCapacity(1) && engines.startsIn(engine.kvCells())) ? engine.withoutLimit() : engine;
+}
 
     /** Explains which required capability leaves the candidates without a route, if one does. */
     Optional<Problem> unsupported(List<StageOffer> candidates) {
@@ -139,8 +154,7 @@ record RouteRequirements(
                 .filter(worker ->
                         worker.shards().stream()
                                 .anyMatch(shard ->
-                                        shard.serving()
-                                                && shard.modelId().equals(model.id())
+                                        shard.serving() && !shard.isEngine() && shard.modelId().equals(model.id())
                                                 && shard.span()
                                                         .isTail(model.manifest().blockCount())));
     }
@@ -163,7 +177,10 @@ record RouteRequirements(
     }
 
     private Optional<MarkedText> problem(Capability needed, String workerId, Span span) {
-        WorkerPresence worker = holders.get(workerId);
+        if (engine(workerId).isPresent()) {
+ return Optional.empty(); // its head declines what it lacks
+}
+WorkerPresence worker = holders.get(workerId);
         if (worker != null && !worker.traits().has(needed) && binds(needed, span)) {
             String text = "it is too old for %s; %s";
             return Optional.of(MarkedText.format(text, needed.description(), needed.remedy()));

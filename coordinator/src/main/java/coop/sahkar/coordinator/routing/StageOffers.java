@@ -29,7 +29,10 @@ final class StageOffers {
      */
     private static final int OTHER_SHARD_WEIGHT = 2;
 
-    private StageOffers() {}
+    /** An external engine's time per token until it has reported one. */
+private static final int DEFAULT_ENGINE_MICROS = 20_000;
+
+private StageOffers() {}
 
     /** Returns the shards in one phase, as a session that is not idle-only sees them. */
     static List<StageOffer> of(
@@ -63,7 +66,8 @@ final class StageOffers {
                 boolean usable =
                         shard.phase() == phase
                                 && shard.modelId().equals(model.id())
-                                && shard.span().end() <= model.manifest().blockCount();
+                                && shard.span().end() <= model.manifest().blockCount()
+ && (!shard.isEngine() || shard.span().length() == model.manifest().blockCount());
                 if (worker != null && usable) {
                     offers.add(offer(worker, model, status, shard, flex));
                 }
@@ -113,7 +117,11 @@ final class StageOffers {
      */
     private static StageTime time(
             WorkerRecord worker, WorkerPresence status, ModelRecord model, ShardStatus shard) {
-        GpuMemory gpus = status.gpus();
+        if (shard.isEngine()) {
+ int micros = shard.timings().soloDecodeMicros();
+ return StageEstimator.ofToken(1e3 * (micros > 0 ? micros : DEFAULT_ENGINE_MICROS));
+}
+GpuMemory gpus = status.gpus();
         long lent = worker.memoryBytes() + gpus.bytes();
         KvMode usual = KvMode.usualFor(status.traits()::has);
         Hardware hardware =
@@ -152,7 +160,10 @@ final class StageOffers {
         if (flex && !acceptsFlex(status, shard)) {
             return StageOffer.CLOSED;
         }
-        if (shard.kvCells() <= 0) {
+        if (shard.isEngine()) {
+ return status.standardSessions(shard) < shard.engine().slots() ? shard.kvCells() : StageOffer.CLOSED;
+}
+if (shard.kvCells() <= 0) {
             return StageOffer.UNKNOWN;
         }
         UnreportedLoad unreported = status.unreported(shard);

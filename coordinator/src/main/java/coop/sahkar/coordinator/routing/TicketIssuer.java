@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
@@ -25,7 +26,7 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
         Session session = new Session(id, query.epoch() + 1, query.cacheScope(), positions);
         Ticket ticket = ticket(session, needs, route);
         liveness.leases().onRouted(ticket, liveness.clockMillis());
-        return new SignedRoute(sealer.seal(ticket));
+        return sign(ticket, session, needs);
     }
 
     SignedRoute reissue(RepairQuery query, RouteRequirements needs, List<StageOffer> route) {
@@ -33,10 +34,14 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
         var session = new Session(old.session(), query.epoch(), old.account(), old.maxPositions());
         Ticket ticket = ticket(session, needs, route);
         liveness.leases().onRerouted(old, ticket, liveness.clockMillis());
-        return new SignedRoute(sealer.seal(ticket));
+        return sign(ticket, session, needs);
     }
 
-    /** Uses the canonical constructor, so that a new field cannot be forgotten. */
+    private SignedRoute sign(Ticket ticket, Session session, RouteRequirements needs) {
+  return new SignedRoute(sealer.seal(ticket), needs.engine(ticket.head().workerId()).map(ShardStatus::engine).orElse(ShardStatus.Engine.NONE), session.maxPositions());
+}
+
+/** Uses the canonical constructor, so that a new field cannot be forgotten. */
     private Ticket ticket(Session session, RouteRequirements needs, List<StageOffer> route) {
         List<RouteStage> stages =
                 route.stream()
@@ -48,8 +53,7 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
                 needs.model().id(),
                 needs.model().manifest().blockCount(),
                 stages,
-                session.account(),
-                session.maxPositions(),
+                session.account(), needs.engine(route.getFirst().workerId()).map(engine -> Math.min(engine.kvCells(), session.maxPositions())).orElse(session.maxPositions()),
                 unixMillis.getAsLong() + needs.state().policy().ticketLifetimeMillis(),
                 needs.state().placement().generation(),
                 needs.required(),

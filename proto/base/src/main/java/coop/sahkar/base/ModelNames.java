@@ -42,10 +42,7 @@ public final class ModelNames {
     public static <T> List<T> match(
             String text, Collection<T> models, Function<T, String> id, Predicate<T> hasName) {
         String name = stripLatestTag(text.strip());
-        String prefix =
-                name.replaceFirst("^sha256[:-]", "")
-                        .replaceFirst("(\u2026|\\.\\.\\.)$", "")
-                        .toLowerCase(Locale.ROOT);
+        String prefix = idPrefix(name);
         boolean longEnough = prefix.length() - prefix.indexOf('@') > MIN_DIGEST_CHARS;
         List<Predicate<String>> forms =
                 List.of(
@@ -68,4 +65,14 @@ public final class ModelNames {
         }
         return List.of();
     }
+
+/** True if a text refers to a model by its id or digest, rather than by its name or an alias. */
+public static boolean isId(String text, String modelId) {
+  String prefix = idPrefix(stripLatestTag(text.strip()));
+  return prefix.contains("@") || (prefix.length() >= MIN_DIGEST_CHARS && modelId.startsWith(prefix, modelId.indexOf('@') + 1));
+}
+
+private static String idPrefix(String name) {
+  return name.replaceFirst("^sha256[:-]", "").replaceFirst("(\u2026|\\.\\.\\.)$", "").toLowerCase(Locale.ROOT);
+}
 }

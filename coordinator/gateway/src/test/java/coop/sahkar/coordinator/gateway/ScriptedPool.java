@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.ModelNames;
@@ -300,7 +301,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         "",
                         Set.of(),
                         List.of(),
-                        KvTerms.FIXED));
+                        KvTerms.FIXED, EngineCriteria.ANY));
     }
 
     @Override

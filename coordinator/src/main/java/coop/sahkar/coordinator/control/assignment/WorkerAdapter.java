@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.control.assignment;
 
+import java.util.regex.Pattern;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
@@ -34,7 +36,10 @@ public final class WorkerAdapter {
 
     private static final double MAX_TERM_NANOS = 60e9;
 
-    private WorkerAdapter() {}
+    /** An engine's product is sent in an HTTP header. */
+private static final Pattern PRODUCT = Pattern.compile("\\w[\\w .+-]{0,63}");
+
+private WorkerAdapter() {}
 
     /**
      * Converts a hello.
@@ -96,8 +101,27 @@ public final class WorkerAdapter {
                     "a report lists %d shards; at most %d are allowed"
                             .formatted(reports.size(), MAX_SHARDS));
         }
-        return reports.stream().map(WorkerAdapter::shard).toList();
-    }
+        return reports.stream().map(shard -> shard(shard, ShardStatus.Engine.NONE)).toList(); }
+
+/**
+ * Converts the models that the worker's external engine serves.
+ *
+ * @throws IllegalArgumentException if the report exceeds a limit, or an engine has no capacity
+ */
+public static List<ShardStatus> engines(WorkerReport report) {
+  if (report.getEnginesCount() > Limits.MAX_ASSIGNED_SHARDS) {
+    throw new IllegalArgumentException("a report lists %d models of an engine; at most %d are allowed".formatted(report.getEnginesCount(), Limits.MAX_ASSIGNED_SHARDS));
+  }
+  return report.getEnginesList().stream().map(WorkerAdapter::engine).toList();
+}
+
+private static ShardStatus engine(EngineReport report) {
+  ShardReport shard = report.getShard();
+  if (shard.getMaxSessions() == 0 || shard.getKvCells() == 0 || !PRODUCT.matcher(report.getProduct()).matches()) {
+    throw new IllegalArgumentException("a report names an engine without slots, a context or a valid product name");
+  }
+  return shard(shard, new ShardStatus.Engine(report.getProduct(), report.getOwnWeights(), saturate(shard.getMaxSessions())));
+}
 
     /** Returns the GPU memory that the worker contributes. */
     public static GpuMemory gpuMemory(WorkerReport report) {
@@ -132,7 +156,7 @@ public final class WorkerAdapter {
         }
     }
 
-    private static ShardStatus shard(ShardReport shard) {
+    private static ShardStatus shard(ShardReport shard, ShardStatus.Engine engine) {
         checkModelId(shard.getModelId());
         checkModelId(shard.getDraftModel());
         return new ShardStatus(
@@ -177,10 +201,9 @@ public final class WorkerAdapter {
                 new ShardStatus.Flex(
                         saturate(shard.getFlexSessions()),
                         saturate(shard.getFlexReserved()),
-                        saturate(shard.getMaxSessions())));
-    }
+                        saturate(shard.getMaxSessions())), engine); }
 
-    /** Until it has measured both kinds of batches, a worker repeats one kind's terms. */
+/** Until it has measured both kinds of batches, a worker repeats one kind's terms. */
     private static @Nullable StageTime stageTime(BatchTimes times) {
         BatchTimes.Terms narrow = times.getNarrow();
         BatchTimes.Terms wide = times.getWide();

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control.workers;
 
+import java.util.ArrayList;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.control.DirectEndpoint;
 import coop.sahkar.coordinator.control.PeerOrigin;
@@ -166,9 +167,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             traits =
                     new WorkerTraits(
                             Capabilities.announcedBy(hello),
-                            Capabilities.architectures(hello),
-                            false,
-                            0);
+                            Capabilities.architectures(hello), false, 0).withEngine(hello.getLendsEngine());
             tailKey = hello.getTailKey();
             instance = hello.getInstance();
             directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
@@ -241,7 +240,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    /** True for {@code --relay never}. */
+    synchronized boolean lendsEngine() { return traits.lendsEngine(); }
+
+/** True for {@code --relay never}. */
     synchronized boolean refusesRelay() {
         return relayMode != RelayWish.RELAY_WISH_AUTO && relayMode != RelayWish.RELAY_WISH_ALWAYS;
     }
@@ -321,7 +322,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     }
 
     private void applyReport(WorkerReport report) {
-        List<ShardStatus> shards = WorkerAdapter.shards(report);
+        List<ShardStatus> shards = new ArrayList<>(WorkerAdapter.shards(report));
+if (traits.lendsEngine() && service.isMember(workerId)) { shards.addAll(WorkerAdapter.engines(report)); }
         service.loadTests().onReport(workerId, report);
         CheckAdapter.onReport(service.liveness().checks(), workerId, report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));

@@ -250,7 +250,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 && liveness.standings(state).isStranger(workerId);
     }
 
-    LatencyTable latencies() {
+    boolean isMember(String workerId) { return !liveness.standings(log.state()).isStranger(workerId); }
+
+LatencyTable latencies() {
         return latencies;
     }
 
@@ -273,7 +275,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             if (refuseIfExcluded(log.state(), connection)) {
                 return;
             }
-            if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
+            if (connection.lendsEngine() && !isMember(worker.id())) {
+ connection.refuse(Problem.of(Problem.Kind.UNAUTHORIZED, "only members may lend an engine, because the pool cannot check its responses. Start this worker without --engine to lend memory, or ask the pool to make your account a member"));
+ return;
+}
+if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
                 return;
             }
             WorkerRecord existing = log.state().workers().get(worker.id());
@@ -543,7 +549,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         Map<AddressScope, List<String>> gateways = new EnumMap<>(AddressScope.class);
         connections.forEach(connection -> origins.put(connection.workerId(), connection.origin()));
         PoolState state = log.state();
-        SortedMap<String, WorkerPresence> presence = liveness.snapshot();
+        SortedMap<String, WorkerPresence> presence = liveness.snapshotWithoutEngines();
         LatencyProbePlan plan =
                 new LatencyProbePlan(state, presence, latencies, liveness.clockMillis());
         // By the wall clock, so that all coordinators name the same peers.
@@ -612,7 +618,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         }
         PoolNotices notices = new PoolNotices(poolName(state), state.accounts(), status.get());
         WorkerStandings standings = liveness.standings(state);
-        AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshot());
+        AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshotWithoutEngines());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             connection.sendNotice(

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -88,8 +89,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     GenerationRun(
             GenerationRunner runner,
-            GenerateRequest request,
-            Caller caller,
+            GenerateRequest request, EngineCriteria.Weights weights, Caller caller,
             Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
@@ -110,8 +110,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         int tierLimit = caller.tier().contextTokens();
         this.machine =
                 new GenerationStateMachine(
-                        runner.timeouts(),
-                        request,
+                        runner.timeouts(), request, weights,
                         tierLimit == 0 ? estimate : Math.min(estimate, tierLimit),
                         runner.contextLength(request.getModel(), caller),
                         resumed == null ? null : HiddenRoutes.reveal(pool, resumed),
@@ -340,13 +339,13 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Without the prefix cache, a standby would keep nothing, so the successor starts at once. */
     private void findSuccessor(Call leaving, RepairQuery original) {
         if (cacheMillis() > 0
-                && !runner.standbys().prepare(standbyTarget(original.current()), original.lost())) {
+                && !runner.standbys().prepare(standbyTarget(original.current()), original.lost(), original.engines())) {
             return;
         }
         RepairQuery query = runner.standbys().applyTo(original);
         if (pool.repairs().repair(query) instanceof RouteResult.Found(var route)) {
             logRepair(query, "head " + leaving.workerId() + " is leaving");
-            handle(new Event.SuccessorFound(leaving, route.ticket()));
+            handle(new Event.SuccessorFound(leaving, route));
         }
     }
 
@@ -499,8 +498,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 deliver(
                         event.hasStarted()
                                 ? ResumePoints.addToStarted(
-                                        event, point, guests, pool.coordinators())
-                                : ResumePoints.addToRerouted(event, point, guests));
+                                        event, point, guests, machine.engine(), pool.coordinators())
+                                : ResumePoints.addToRerouted(event, point, guests, machine.engine()));
             }
             case ClientAction.NotifyWaiting(long millis, var session) ->
                     listener.onWaiting(millis, waitReason(session));

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -113,8 +115,7 @@ public final class GenerationRunner implements AutoCloseable {
                 RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
         GenerationRun run =
                 new GenerationRun(
-                        this,
-                        bounded,
+                        this, bounded, ModelNames.isId(original.getModel(), request.getModel()) ? EngineCriteria.Weights.PUBLISHED : EngineCriteria.Weights.ANY,
                         caller,
                         caller.hasFlexLimits() ? Workload.FLEX : workload,
                         deadline,

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -60,7 +63,7 @@ import org.jspecify.annotations.Nullable;
  *               BACKOFF       there is no route, but one may appear in time
  *               QUEUED        all workers are full, or the model has been unloaded
  * STREAMING     HEAD_LEAVING  the head announces that it is leaving
- *               BACKOFF       a worker fails, times out or violates the protocol
+ *               BACKOFF       a worker fails, times out, declines or violates the protocol
  *               QUEUED        workers keep reporting that they are full and no token exists yet,
  *                             a stage preempts the generation, it outgrows its ticket, or its
  *                             time slice has ended while others wait
@@ -82,6 +85,10 @@ import org.jspecify.annotations.Nullable;
  * <p>A generation without {@code max_tokens} runs to the end of the context. Its first ticket
  * covers only one time slice, so that workers with small KV caches can serve it and replace lost
  * ones. Near the end of a ticket, it resumes with a longer one.
+ *
+ * <p>An external engine may decline a request. The generation then leaves that engine out, without
+ * counting a failure. If an engine's context has shortened the ticket, the generation moves to a
+ * longer route near its end.
  *
  * <p>The head alone judges whether its route is alive, and sends heartbeats while it is. The
  * gateway only detects a dead head: one that misses a probe, loses its lease, or sends no event.
@@ -176,7 +183,7 @@ public final class GenerationStateMachine {
         record Routed(RouteResult result) implements Event {}
 
         /** A route was found that replaces the head of the given call. */
-        record SuccessorFound(Call leaving, SealedTicket ticket) implements Event {}
+        record SuccessorFound(Call leaving, SignedRoute route) implements Event {}
 
         /** The delay of a {@link RoutingAction.ScheduleRetry} has elapsed. */
         record RetryDue() implements Event {}
@@ -322,6 +329,7 @@ public final class GenerationStateMachine {
 
     private final GatewayTimeouts timeouts;
     private final GenerateRequest request;
+private final EngineCriteria.Weights weights;
     private final int contextLength;
     private final HeadMonitor headMonitor = new HeadMonitor();
 
@@ -335,7 +343,18 @@ public final class GenerationStateMachine {
     private int callCount;
 
     /** False once the workers have granted a shorter ticket than was asked for. */
-    private boolean mayGrow;
+private boolean mayGrow;
+
+/** The latest route's {@link SignedRoute#positions}; 0 before the first. */
+private int routePositions;
+
+/** The external engine of the latest route, if any. */
+private ShardStatus.Engine engine = ShardStatus.Engine.NONE;
+
+private final Set<String> decliningWorkers = new TreeSet<>();
+
+/** Why an engine last declined the request; the client gets it if no other route exists. */
+private @Nullable Problem declined;
 
     /** The tokens delivered since the generation was admitted, or last gave way to others. */
     private int sliceTokens;
@@ -365,19 +384,20 @@ public final class GenerationStateMachine {
     /**
      * Creates a machine in the state NEW.
      *
+     * @param weights the weights that an external engine must have
      * @param positions the estimated size of the prompt and the completion
      * @param contextLength the maximum size of a session for this caller
      * @param resumedTicket the verified ticket of the request's resume point; null if it has none
      */
     public GenerationStateMachine(
             GatewayTimeouts timeouts,
-            GenerateRequest request,
-            int positions,
+            GenerateRequest request, EngineCriteria.Weights weights, int positions,
             int contextLength,
             @Nullable Ticket resumedTicket,
             long nowMillis) {
         this.timeouts = timeouts;
         this.request = request;
+this.weights = weights;
         this.positions = positions;
         this.contextLength = contextLength;
         this.mayGrow = request.getMaxTokens() == 0;
@@ -398,7 +418,10 @@ public final class GenerationStateMachine {
         return plan.ticket();
     }
 
-    /** The progress after which another head would resume now. */
+    /** The external engine of the latest route, if any. */
+ShardStatus.Engine engine() { return engine; }
+
+/** The progress after which another head would resume now. */
     Checkpoint checkpoint() {
         return new Checkpoint(plan.committed(), plan.deliveredBytes(), plan.firstEpoch());
     }
@@ -435,8 +458,7 @@ public final class GenerationStateMachine {
             apply(event);
         } else if (event instanceof Event.Routed(RouteResult.Found(var route))) {
             emit(new RoutingAction.Release(route.ticket().ticket()));
-        } else if (event instanceof Event.SuccessorFound(var _, var ticket)) {
-            emit(new RoutingAction.Release(ticket.ticket()));
+        } else if (event instanceof Event.SuccessorFound(var _, var route)) { emit(new RoutingAction.Release(route.ticket().ticket()));
         }
         List<Action> result = List.copyOf(actions);
         actions.clear();
@@ -456,9 +478,9 @@ public final class GenerationStateMachine {
                                     .build());
             case Event.OthersWaiting() -> onOthersWaiting();
             case Event.Shutdown(var problem) -> onShutdown(problem);
-            case Event.Routed(RouteResult.Found(var route)) -> openCall(route.ticket());
+            case Event.Routed(RouteResult.Found(var route)) -> openCall(route);
             case Event.Routed(RouteResult.NoRoute noRoute) -> onNoRoute(noRoute);
-            case Event.SuccessorFound(var leaving, var ticket) -> onSuccessorFound(leaving, ticket);
+            case Event.SuccessorFound(var leaving, var route) -> onSuccessorFound(leaving, route);
             case Event.RetryDue() -> findRoute();
             case Event.Measured(int exactPositions) -> {
                 positions = exactPositions;
@@ -522,8 +544,17 @@ public final class GenerationStateMachine {
                         plan.computeFault(), "the head or its coordinator was lost");
         emit(
                 new RoutingAction.Repair(
-                        new RepairQuery(previous, avoid, plan.nextEpoch(), headPolicy), reason));
-    }
+                        new RepairQuery(ticketToReplace(), avoid, plan.nextEpoch(), headPolicy, Set.of(), engineCriteria()), reason)); }
+
+/** The next route is not bound by the context of this one's engine. */
+private Ticket ticketToReplace() {
+  Ticket ticket = currentTicket();
+  return routePositions > ticket.maxPositions() ? ticket.withMaxPositions(routePositions) : ticket;
+}
+
+private EngineCriteria engineCriteria() {
+  return new EngineCriteria(weights, decliningWorkers, plan.sessionTokens(RequestRules.estimatePromptTokens(request)));
+}
 
     private RouteQuery routeQuery(Set<String> avoid) {
         RouteQuery query =
@@ -538,7 +569,7 @@ public final class GenerationStateMachine {
                         "",
                         Capability.neededBy(request),
                         request.getServedByList(),
-                        KvTerms.FIXED);
+                        KvTerms.FIXED, engineCriteria());
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null
@@ -552,8 +583,7 @@ public final class GenerationStateMachine {
         Problem problem = noRoute.problem();
         if (state != State.QUEUED && noRoute.outlook().isWorthWaiting(request.getHasFallback())) {
             // The failed worker may only have unloaded the model, or may return from an outage.
-            awaitCapacity(Set.of());
-        } else if (state != State.QUEUED) {
+            awaitCapacity(Set.of()); } else if (declined != null && !plan.hasRun() && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) { fail(declined, ""); } else if (state != State.QUEUED) {
             boolean reloading = noRoute.outlook() == RouteOutlook.RELOADING;
             boolean recovering = reloading || noRoute.outlook() == RouteOutlook.HEALING;
             ResumePlan.Decision decision = plan.onNoRoute(problem, recovering, nowMillis);
@@ -586,8 +616,7 @@ public final class GenerationStateMachine {
                 ? query
                 : query.withNeeds(last.required())
                         .withPositions(
-                                Math.min(sessionTokens() + 1, last.maxPositions()),
-                                last.maxPositions());
+                                Math.min(sessionTokens() + 1, last.maxPositions()), Math.max(routePositions, last.maxPositions()));
     }
 
     /**
@@ -607,15 +636,14 @@ public final class GenerationStateMachine {
     /** True if the generation needs a longer ticket before these tokens are accepted. */
     private boolean outgrowsTicket(Delta delta) {
         int granted = currentTicket().maxPositions();
-        return mayGrow
-                && granted < contextLength
+        return (mayGrow || granted < routePositions) && granted < contextLength
                 && delta.getTokensCount() > 0
                 && sessionTokens() + delta.getTokensCount() > granted - TICKET_MARGIN;
     }
 
     /** The head keeps running until the longer ticket takes over, so nothing is computed again. */
     private void growTicket(Call call) {
-        positions = Math.min(contextLength, 2 * currentTicket().maxPositions());
+        positions = Math.min(contextLength, Math.max(routePositions, 2 * currentTicket().maxPositions()));
         predecessor = call;
         head = null;
         emit(
@@ -623,11 +651,14 @@ public final class GenerationStateMachine {
                         pause(plan.workersToAvoid(nowMillis)).withPositions(positions)));
     }
 
-    private void openCall(SealedTicket sealed) {
+    private void openCall(SignedRoute route) {
+SealedTicket sealed = route.ticket();
         if (state == State.QUEUED && nowMillis - pausedAtMillis > timeouts.rerouteMillis()) {
             plan.resetRecoveryTimeout();
         }
-        mayGrow &= state != State.QUEUED || sealed.ticket().maxPositions() >= positions;
+        mayGrow &= state != State.QUEUED || route.positions() >= positions;
+routePositions = route.positions();
+engine = route.engine();
         sliceStartMillis = sliceTokens == 0 ? nowMillis : sliceStartMillis;
         transitionTo(State.STREAMING);
         releaseRoute();
@@ -790,22 +821,18 @@ public final class GenerationStateMachine {
         Set<String> avoid = new TreeSet<>(plan.workersToAvoid(nowMillis));
         avoid.add(leaving.workerId());
         RepairQuery query =
-                new RepairQuery(
-                        currentTicket(),
+                new RepairQuery(ticketToReplace(),
                         avoid,
-                        plan.nextEpoch(),
-                        RepairQuery.HeadPolicy.MAY_REPLACE);
+                        plan.nextEpoch(), RepairQuery.HeadPolicy.MAY_REPLACE, Set.of(), engineCriteria());
         emit(new RoutingAction.FindSuccessor(leaving, query));
     }
 
-    private void onSuccessorFound(Call leaving, SealedTicket ticket) {
-        if (!leaving.equals(head)) {
-            emit(new RoutingAction.Release(ticket.ticket()));
+    private void onSuccessorFound(Call leaving, SignedRoute route) { if (!leaving.equals(head)) { emit(new RoutingAction.Release(route.ticket().ticket()));
             return;
         }
         cancelPredecessor("its successor was replaced");
         predecessor = leaving;
-        openCall(ticket);
+        openCall(route);
     }
 
     /** The stages know the newer route, so they ignore the predecessor's close message. */
@@ -892,7 +919,8 @@ public final class GenerationStateMachine {
     private void onHeadFailed(Call call, GenerationFailed failed) {
         String workerId = failed.getWorkerId().isEmpty() ? call.workerId() : failed.getWorkerId();
         Problem problem = Problems.fromHead(Wire.fromWire(failed.getProblem()), workerId);
-        if (plan.waitsForCapacity(problem)) {
+        boolean tooLong = problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
+if (engine.isPresent() && (failed.getDeclined() || tooLong)) { onDeclined(call, problem); } else if (plan.waitsForCapacity(problem)) {
             awaitCapacity(plan.workersToAvoid(nowMillis));
         } else if (failed.getNoSpare()) {
             retryOrGiveUp(plan.onHeadFoundNoRoute(problem, workerId, nowMillis), workerId);
@@ -901,7 +929,15 @@ public final class GenerationStateMachine {
         }
     }
 
-    private void onWorkerFailed(String workerId, Problem problem, boolean violatedProtocol) {
+    /** A new generation starts over on another route; any other continues its failover. */
+private void onDeclined(Call call, Problem problem) {
+  decliningWorkers.add(call.workerId());
+  declined = problem; releaseRoute(); if (!plan.hasRun()) { plan = new ResumePlan(timeouts); }
+  transitionTo(State.BACKOFF);
+  emit(new RoutingAction.ScheduleRetry(0));
+}
+
+private void onWorkerFailed(String workerId, Problem problem, boolean violatedProtocol) {
         emit(new Report.WorkerFailed(workerId, problem, violatedProtocol));
         retryOrGiveUp(plan.onFailure(problem, workerId, nowMillis), workerId);
     }
@@ -1124,7 +1160,10 @@ public final class GenerationStateMachine {
             return deliveredBytes;
         }
 
-        /** Whether a token was committed. */
+        /** Whether a head has started or failed the generation. */
+boolean hasRun() { return startForwarded || lastFailure != null; }
+
+/** Whether a token was committed. */
         boolean hasTokens() {
             return !committed.isEmpty();
         }

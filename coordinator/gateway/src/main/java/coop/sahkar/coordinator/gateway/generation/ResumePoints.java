@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.Problem;
@@ -35,10 +36,9 @@ public final class ResumePoints {
     static GenerationEvent addToStarted(
             GenerationEvent event,
             @Nullable ResumePoint point,
-            boolean guests,
-            List<String> coordinators) {
+            boolean guests, ShardStatus.Engine engine, List<String> coordinators) {
         GenerationEvent.Builder builder = event.toBuilder();
-        builder.getStartedBuilder().addAllCoordinators(coordinators).setGuestWorkers(guests);
+        builder.getStartedBuilder().addAllCoordinators(coordinators).setGuestWorkers(guests).setEngine(engine.product()).setOwnWeights(engine.ownWeights());
         if (point != null) {
             builder.getStartedBuilder().setResume(point);
         }
@@ -56,9 +56,9 @@ public final class ResumePoints {
     }
 
     static GenerationEvent addToRerouted(
-            GenerationEvent event, @Nullable ResumePoint point, boolean guests) {
+            GenerationEvent event, @Nullable ResumePoint point, boolean guests, ShardStatus.Engine engine) {
         GenerationEvent.Builder builder = event.toBuilder();
-        builder.getReroutedBuilder().setGuestWorkers(guests);
+        builder.getReroutedBuilder().setGuestWorkers(guests).setEngine(engine.product()).setOwnWeights(engine.ownWeights());
         if (point != null) {
             builder.getReroutedBuilder().setResume(point);
         }

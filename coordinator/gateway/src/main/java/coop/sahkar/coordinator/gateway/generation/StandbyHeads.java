@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairQuery;
@@ -65,14 +66,15 @@ final class StandbyHeads {
      * Starts a round if one is needed. Called periodically while a head is leaving.
      *
      * @param avoid the workers that must not take over, including the leaving one
+     * @param engines the external engines that may take over
      * @return true if the handover should happen now
      */
-    synchronized boolean prepare(Target target, Set<String> avoid) {
+    synchronized boolean prepare(Target target, Set<String> avoid, EngineCriteria engines) {
         Standby standby = standbys.computeIfAbsent(target.route().session(), _ -> new Standby());
         if (standbys.size() > MAX_SESSIONS) {
             standbys.pollFirstEntry().getValue().endRound();
         }
-        standby.avoid = avoid;
+        standby.avoid = avoid; standby.engines = engines;
         standby.pending = null;
         if (standby.call != null
                 && now() - standby.lastEventMillis > runner.timeouts().firstTokenMillis()) {
@@ -90,8 +92,7 @@ final class StandbyHeads {
             // Before the first token, the other stages still need the leaving head's rows.
             return !target.checkpoint().committed().isEmpty();
         }
-        standby.startRound(target);
-        return false;
+        standby.startRound(target); return standby.failures >= MAX_FAILURES;
     }
 
     /** Lets the session's standby, if it has one, catch up with the end of a turn. */
@@ -159,6 +160,7 @@ final class StandbyHeads {
     /** The successor of one session's head. Guarded by the enclosing object. */
     private final class Standby implements HeadCall.Receiver {
         Set<String> avoid = Set.of();
+EngineCriteria engines = EngineCriteria.NONE;
 
         /** The ticket of the latest round; null before the first. */
         @Nullable Ticket ticket;
@@ -197,7 +199,7 @@ final class StandbyHeads {
                             query.lost(),
                             Math.max(query.epoch(), prepared.epoch() + 1),
                             query.headPolicy(),
-                            Set.of(prepared.head().workerId()));
+                            Set.of(prepared.head().workerId()), query.engines());
         }
 
         void startPending() {
@@ -216,12 +218,17 @@ final class StandbyHeads {
             Ticket route = target.route();
             RepairQuery query =
                     new RepairQuery(
-                            route, avoid, route.epoch() + 1, RepairQuery.HeadPolicy.MAY_REPLACE);
+                            route, avoid, route.epoch() + 1, RepairQuery.HeadPolicy.MAY_REPLACE, Set.of(), engines);
             if (!(runner.pool().repairs().repair(applyTo(query))
                     instanceof RouteResult.Found(var found))) {
                 return;
             }
             SealedTicket sealed = found.ticket();
+if (found.engine().isPresent()) {
+  runner.pool().routes().release(sealed.ticket());
+  failures = MAX_FAILURES; // an engine takes over without preparation
+  return;
+}
             RouteStage head = sealed.ticket().head();
             boolean sameHead = ticket != null && ticket.head().equals(head);
             roundRows = sameHead ? missingRows(target) : target.tokens();

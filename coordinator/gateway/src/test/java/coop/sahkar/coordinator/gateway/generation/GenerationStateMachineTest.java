@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
@@ -59,9 +60,7 @@ class GenerationStateMachineTest {
     private GenerationStateMachine machine =
             new GenerationStateMachine(
                     TIMEOUTS,
-                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),
-                    POSITIONS,
-                    POSITIONS,
+                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(), EngineCriteria.Weights.ANY, POSITIONS, POSITIONS,
                     null,
                     0);
     private long nowMillis;
@@ -99,7 +98,7 @@ class GenerationStateMachineTest {
         nowMillis++;
         assertThat(handle(TICK)).singleElement().isInstanceOf(RoutingAction.FindSuccessor.class);
 
-        handle(new Event.SuccessorFound(CALL_A, ROUTE_B));
+        handle(new Event.SuccessorFound(CALL_A, new SignedRoute(ROUTE_B)));
         assertThat(receive(CALL_B, STARTED)).contains(new Report.Repaired(SESSION, 17));
         assertThat(machine.isOpen(CALL_A)).isTrue();
         assertThat(receive(CALL_B, token(2)))
@@ -112,7 +111,7 @@ class GenerationStateMachineTest {
         streamFirstToken();
         receive(CALL_A, LEAVING);
         handle(new Event.CallClosed(CALL_A, Problems.workerLost("lost"), false));
-        assertThat(handle(new Event.SuccessorFound(CALL_A, ROUTE_B)))
+        assertThat(handle(new Event.SuccessorFound(CALL_A, new SignedRoute(ROUTE_B))))
                 .containsExactly(new RoutingAction.Release(ROUTE_B.ticket()));
         assertThat(machine.state()).isEqualTo(State.BACKOFF);
     }
@@ -146,7 +145,7 @@ class GenerationStateMachineTest {
                 .setHeight(480);
         machine =
                 new GenerationStateMachine(
-                        TIMEOUTS, request.build(), POSITIONS, POSITIONS, null, 0);
+                        TIMEOUTS, request.build(), EngineCriteria.Weights.ANY, POSITIONS, POSITIONS, null, 0);
         RouteQuery query = ((RoutingAction.Enqueue) handle(new Event.Start()).getFirst()).query();
         assertThat(query.images()).isTrue();
         assertThat(query.kv().expectedTokens()).isBetween(300, 320);

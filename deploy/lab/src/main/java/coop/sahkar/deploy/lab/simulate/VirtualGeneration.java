@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionController;
@@ -87,7 +88,7 @@ final class VirtualGeneration {
                                 .setModel(request.modelId())
                                 .setMaxTokens(request.maxTokens())
                                 .addAllServedBy(firstRoute.ticket().ticket().servedBy())
-                                .build(),
+                                .build(), EngineCriteria.Weights.ANY,
                         request.positions(),
                         request.positions(),
                         null,
@@ -189,7 +190,7 @@ final class VirtualGeneration {
                     handle(new Event.Routed(gateway.repairs().repair(query)));
             case RoutingAction.FindSuccessor(var leaving, var query) -> {
                 if (gateway.repairs().repair(query) instanceof RouteResult.Found(var route)) {
-                    handle(new Event.SuccessorFound(leaving, route.ticket()));
+                    handle(new Event.SuccessorFound(leaving, route));
                 }
             }
             case RoutingAction.ScheduleRetry(int delayMillis) ->

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteResult;
@@ -59,7 +60,7 @@ final class VirtualRepairCall {
                                         request.lost(),
                                         current.epoch() + 1,
                                         RepairQuery.HeadPolicy.KEEP,
-                                        Set.copyOf(request.preferred())));
+                                        Set.copyOf(request.preferred()), EngineCriteria.NONE));
         if (path.isConnected()) {
             worker.schedule(path.latencyMillis(), () -> onResponse(response));
         } else {
