@@ -9,7 +9,7 @@ public interface Completer {
      * A candidate for one position.
      *
      * @param token its id; -1 if the engine returns none
-     * @param bytes its text, including that of a special token
+     * @param bytes its text, including that of a special token; may be empty if it has an id
      */
     @SuppressWarnings("ArrayRecordComponent")
     record Logprob(int token, byte[] bytes, float logprob) {}
@@ -18,9 +18,9 @@ public interface Completer {
      * Generated output.
      *
      * @param tokens the ids; empty if the engine returns none
-     * @param bytes the text, including that of special tokens where the engine can return it
+     * @param bytes the text; where there are ids, it may lag them and lack special tokens
      * @param logprobs if requested, the sampled token and then the top ones; the chunk is then one
-     *     token
+     *     token, or one character whose tokens the engine does not report separately
      */
     @SuppressWarnings("ArrayRecordComponent")
     record Chunk(int[] tokens, byte[] bytes, List<Logprob> logprobs) {}

@@ -7,7 +7,7 @@ public interface ExternalEngine extends AutoCloseable {
     /** Finds out which product listens at an address. */
     static ExternalEngine connect(EngineAddress address)
             throws EngineException, InterruptedException {
-        throw new EngineException(EngineException.Kind.UNAVAILABLE, "Nothing answers at " + address);
+        return EngineDetector.connect(address);
     }
 
     /** "llama-server", "Ollama", "vLLM" or "OpenAI-compatible server". */
