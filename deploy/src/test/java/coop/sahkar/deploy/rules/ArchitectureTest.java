@@ -86,6 +86,7 @@ class ArchitectureTest {
         "coop.sahkar.coordinator.copies..",
         "coop.sahkar.coordinator.routing..",
         "coop.sahkar.worker.agent..",
+        "coop.sahkar.worker.external",
         "coop.sahkar.worker.head..",
         "coop.sahkar.worker.headservice..",
         "coop.sahkar.worker.prompt..",

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.worker.external.EngineHost;
+import java.util.Optional;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -59,6 +61,7 @@ public final class WorkerDrain {
             int movingSessions) {}
 
     private final ShardHost host;
+    private final Optional<EngineHost> engine;
     private final Supplier<PoolNotice> notice;
     private final BooleanSupplier attached;
     private final Time time;
@@ -70,9 +73,10 @@ public final class WorkerDrain {
      * @param attached whether any coordinator is connected
      * @param notice what a coordinator last reported about the pool
      */
-    WorkerDrain(ShardHost host, BooleanSupplier attached, Supplier<PoolNotice> notice, Time time) {
+    WorkerDrain(ShardHost host, Optional<EngineHost> engine, BooleanSupplier attached, Supplier<PoolNotice> notice, Time time) {
         this.notice = notice;
         this.host = host;
+        this.engine = engine;
         this.attached = attached;
         this.time = time;
     }
@@ -108,7 +112,7 @@ public final class WorkerDrain {
         DrainDeadline deadline =
                 new DrainDeadline(time.monotonicMillis(), timeoutMillis, maxMillis);
         long reserveMillis = Math.min(time.stretch(MIGRATION_RESERVE_MILLIS), timeoutMillis / 2);
-        host.leave();
+        begin();
         boolean awaitingReplacements = true;
         while (!aborted) {
             long now = time.monotonicMillis();
@@ -122,7 +126,7 @@ public final class WorkerDrain {
                 awaitingReplacements = false;
                 host.unassignAll();
             }
-            if (host.awaitEmpty(Math.clamp(deadline.millis() - now, 0, POLL_MILLIS))) {
+            if (awaitEmpty(Math.clamp(deadline.millis() - now, 0, POLL_MILLIS))) {
                 return true;
             }
             if (now >= deadline.millis()) {
@@ -138,8 +142,19 @@ public final class WorkerDrain {
         return false;
     }
 
+    /** Starts to hand over shards and sessions. */
+    void begin() {
+        host.leave();
+        engine.ifPresent(EngineHost::leave);
+    }
+
+    /** A worker has either shards or an engine. */
+    private boolean awaitEmpty(long millis) throws InterruptedException {
+        return engine.isPresent() ? engine.get().awaitIdle(millis) : host.awaitEmpty(millis);
+    }
+
     private int movingSessions() {
-        return host.shards().stream()
+        return engine.map(EngineHost::sessions).orElse(0) + host.shards().stream()
                 .filter(shard -> shard.phase() == ShardPhase.DRAINING)
                 .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
                 .sum();
@@ -150,9 +165,9 @@ public final class WorkerDrain {
      * timeout end. The wait is in real time, so that closing finishes even if the clock is paused.
      */
     boolean drainImmediately(long timeoutMillis) throws InterruptedException {
-        host.leave();
+        begin();
         host.unassignAll();
-        return host.awaitEmpty(aborted ? 0 : timeoutMillis);
+        return awaitEmpty(aborted ? 0 : timeoutMillis);
     }
 
     /** Stops waiting for sessions to leave. */

@@ -1,5 +1,10 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.worker.external.EngineHost;
+import coop.sahkar.worker.external.EngineOptions;
+import coop.sahkar.worker.external.EngineStatus;
+import coop.sahkar.worker.headservice.HeadHost;
+import coop.sahkar.worker.agent.host.TokenizerLoader;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.Backoff;
 import coop.sahkar.base.Release;
@@ -134,6 +139,7 @@ public final class WorkerNode implements AutoCloseable {
     private final TensorStore store;
     private final LoadTests loadTests;
     private final ShardHost host;
+    private final Optional<EngineHost> engine;
     private final WorkerCache cache;
     private final DiskReclaimer reclaimer;
     private final ControlLinks links;
@@ -258,7 +264,8 @@ public final class WorkerNode implements AutoCloseable {
         this.ring = new Ring(ringOptions(workerId), keys, relays, transport, traffic, time);
         resources.add(ring);
         HostedHeads heads = new HostedHeads();
-        int port = listen(workerId, heads);
+        this.engine = options.engine().map(lent -> newEngineHost(lent, library));
+        int port = listen(workerId, engine.<HeadHost>map(lent -> lent).orElse(heads));
         this.localAddress = localAddress(port);
         this.gpus = new GpuAllocator(library, options, listener);
         this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
@@ -288,10 +295,32 @@ public final class WorkerNode implements AutoCloseable {
         this.host =
                 new ShardHost(hostOptions, ports, newFetcher(hostOptions, library), time, random);
         resources.add(host);
-        this.drain = new WorkerDrain(host, links::isAttached, this::notice, time);
+        engine.ifPresent(resources::add);
+        this.drain = new WorkerDrain(host, engine, links::isAttached, this::notice, time);
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
         start();
+    }
+
+    private EngineHost newEngineHost(EngineOptions lent, LlamaLibrary library) {
+        ShardStore shards = newShardStore();
+        return new EngineHost(
+                lent,
+                new PublishedModels(
+                        this::modelsClient,
+                        new TokenizerLoader(library, shards, this::modelsClient, options.data())),
+                name -> ModelFilters.of(terms).allows(name),
+                () -> links.reportNow(),
+                listener::onEngineChanged,
+                time);
+    }
+
+    private ShardStore newShardStore() {
+        return new ShardStore(store, FetchPolicy.DEFAULT, transport, traffic::add, time);
+    }
+
+    private ModelsClient modelsClient() {
+        return new ModelsClient(links.known(), transport, time);
     }
 
     private AssignmentFilter newAssignmentFilter() {
@@ -300,7 +329,7 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     /** Returns the port that the ring and the worker's services listen on. */
-    private int listen(String workerId, HostedHeads heads) throws IOException {
+    private int listen(String workerId, HeadHost heads) throws IOException {
         return ring.listen(
                         new InetSocketAddress(options.bindHost(), options.port()),
                         services(workerId, heads))
@@ -319,6 +348,7 @@ public final class WorkerNode implements AutoCloseable {
         host.start();
         links.start(options.coordinators());
         certificate.startRenewal(links::known);
+        engine.ifPresent(EngineHost::start);
     }
 
     private void watchConnection(List<AutoCloseable> resources) {
@@ -354,6 +384,7 @@ public final class WorkerNode implements AutoCloseable {
         return Capabilities.announce(hello, capabilities)
                 .addAllArchitectures(loadTests.architectures())
                 .setName(options.machineName())
+                .setLendsEngine(engine.isPresent())
                 .setTailKey(ring.directory().tailKey().publicKey())
                 .build();
     }
@@ -403,9 +434,8 @@ public final class WorkerNode implements AutoCloseable {
         }
         return new ShardFetcher(
                 hostOptions,
-                new SharedManifests(modelId ->
-                        new ModelsClient(links.known(), transport, time).manifest(modelId)),
-                new ShardStore(store, FetchPolicy.DEFAULT, transport, traffic::add, time),
+                new SharedManifests(modelId -> modelsClient().manifest(modelId)),
+                newShardStore(),
                 loadTests,
                 crashes,
                 this::resolveSources);
@@ -434,7 +464,7 @@ public final class WorkerNode implements AutoCloseable {
         return server.url();
     }
 
-    private List<BindableService> services(String workerId, HostedHeads heads) {
+    private List<BindableService> services(String workerId, HeadHost heads) {
         return List.of(
                 new TensorService(store, traffic),
                 new HeadService(workerId, heads, ring.directory(), time),
@@ -529,6 +559,11 @@ public final class WorkerNode implements AutoCloseable {
         return host.shards();
     }
 
+    /** The state of the external engine; empty if the worker lends none. */
+    public Optional<EngineStatus> engineStatus() {
+        return engine.map(EngineHost::status);
+    }
+
     /** The progress of the shards that are downloaded ahead of a change. */
     public List<ShardStatus> prefetches() {
         return host.prefetches();
@@ -592,6 +627,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setHandoverSeconds(handoverSeconds())
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
+        engine.ifPresent(lent -> report.addAllEngines(lent.reports()));
         host.prefetches().forEach(shard -> report.addPrefetches(shard.toReport()));
         store.bytesByModel().entrySet().stream()
                 .limit(Limits.MAX_HELD_SHARDS)
@@ -744,9 +780,10 @@ public final class WorkerNode implements AutoCloseable {
 
     /** The number of running sessions, in heads and other stages. */
     public int sessions() {
-        return host.shards().stream()
-                .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
-                .sum();
+        return engine.map(EngineHost::sessions).orElse(0)
+                + host.shards().stream()
+                        .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
+                        .sum();
     }
 
     /**
@@ -770,7 +807,7 @@ public final class WorkerNode implements AutoCloseable {
     /** Starts to hand over shards and sessions, and returns at once; {@link #leave} follows. */
     public void beginLeave() {
         links.announceLeaving(farewell);
-        host.leave();
+        drain.begin();
     }
 
     /** Estimates how long other workers need to take over the running and cached sessions. */

@@ -595,6 +595,13 @@ public final class HeadGeneration {
     private record PendingDelta(
             int position, int[] tokens, String text, List<TokenLogprob> logprobs) {}
 
+    /** Ends the generation at a length limit that an external engine has reached. */
+    public void finishAtLimit() {
+        if (!done) {
+            finish(known, new int[0], "", true);
+        }
+    }
+
     /** Returns how it has finished; null while it runs, and if it failed or was cancelled. */
     public @Nullable GenerationEnd end() {
         return end;

@@ -194,7 +194,7 @@ final class GenerationEventStream implements GenerationSink {
         sendFinal(GenerationEvents.failed(problem, workerId, true));
     }
 
-    private void sendFinal(GenerationEvent event) {
+    void sendFinal(GenerationEvent event) {
         onDone.run();
         synchronized (this) {
             if (finalEvent == null) {

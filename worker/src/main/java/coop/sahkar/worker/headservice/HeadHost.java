@@ -1,5 +1,8 @@
 package coop.sahkar.worker.headservice;
 
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.worker.prompt.RejectedRequestException;
+import java.util.function.Predicate;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.encoder.EncoderEngine;
@@ -38,6 +41,22 @@ public interface HeadHost {
         /** True if the engine is working and within its batch's deadline. */
         default boolean isBusy() {
             return false;
+        }
+
+        /** True if another route may serve a request that this head rejects. */
+        default boolean isExternal() {
+            return false;
+        }
+
+        /**
+         * Accepts a request, and returns what starts its generation, like {@link #start}.
+         *
+         * @throws RejectedRequestException if the engine lacks what the request needs
+         */
+        default Predicate<GenerationStart> accept(
+                GenerateRequest request, PreparedRequest prepared, boolean standby)
+                throws RejectedRequestException {
+            return this::start;
         }
 
         /** Submits a generation to the engine; false if its mailbox is full. */

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.headservice;
 
+import java.util.function.Predicate;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.ReasoningPhase;
@@ -146,7 +147,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             start(request, prepared, sealed, standby, model.get(), events, call);
         } catch (RejectedRequestException e) {
             unregister.run();
-            reject(call, e.problem());
+            reject(call, e.problem(), model.get().isExternal());
         }
     }
 
@@ -157,7 +158,9 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             boolean standby,
             HeadHost.HeadModel model,
             GenerationEventStream events,
-            ServerCallStreamObserver<GenerationEvent> call) {
+            ServerCallStreamObserver<GenerationEvent> call)
+            throws RejectedRequestException {
+        Predicate<GenerationStart> starter = model.accept(request.getRequest(), prepared, standby);
         SessionId session = sealed.ticket().session();
         int epoch = sealed.ticket().epoch();
         call.setOnReadyHandler(events::drain);
@@ -184,7 +187,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         prepared.drafter(),
                         images(prepared.images(), model),
                         standby);
-        if (!model.start(generation)) {
+        if (!starter.test(generation)) {
             generation.discard();
             events.onFailed(overloaded(), workerId);
         } else if (call.isCancelled() && orphanMillis(request) == 0) {
@@ -318,11 +321,18 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         return started.build();
     }
 
-    private void reject(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {
+    private static void reject(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {
+        reject(call, problem, false);
+    }
+
+    private static void reject(
+            ServerCallStreamObserver<GenerationEvent> call, Problem problem, boolean declined) {
         GenerationEventStream events =
                 new GenerationEventStream(call, _ -> new byte[0], new AtomicInteger(), () -> {});
         call.setOnReadyHandler(events::drain);
-        events.onFailed(problem, "");
+        GenerationEvent.Builder failure = GenerationEvents.failed(problem, "", false).toBuilder();
+        failure.getFailedBuilder().setDeclined(declined);
+        events.sendFinal(failure.build());
     }
 
     private Problem spanNotServed(Ticket ticket) {

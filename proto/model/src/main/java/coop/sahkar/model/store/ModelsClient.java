@@ -79,17 +79,21 @@ public final class ModelsClient {
         }
     }
 
-    /** Lists the versions of a model, first the one that has the name. */
-    public List<ModelStatus> versions(String name) throws StoreException, InterruptedException {
+    /** Lists the pool's models, first those that have their names. */
+    public List<ModelStatus> list() throws StoreException, InterruptedException {
         return callWithRetry(
                         "the models cannot be listed",
                         CALL_TIMEOUT_MILLIS,
                         stub -> stub.list(ListModelsRequest.getDefaultInstance()))
                 .getModelsList()
                 .stream()
-                .filter(model -> model.getName().equals(name))
                 .sorted(Comparator.comparing(ModelStatus::getNameIsTaken))
                 .toList();
+    }
+
+    /** Lists the versions of a model, first the one that has the name. */
+    public List<ModelStatus> versions(String name) throws StoreException, InterruptedException {
+        return list().stream().filter(model -> model.getName().equals(name)).toList();
     }
 
     /** Fetches a manifest as it was published, without validating it. */

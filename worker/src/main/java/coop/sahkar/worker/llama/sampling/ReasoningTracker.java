@@ -36,7 +36,7 @@ import java.util.stream.Stream;
  * can share a token with its neighbors, and a match of token ids would miss it. Strings in this
  * class hold one byte of UTF-8 per character.
  */
-final class ReasoningTracker {
+public final class ReasoningTracker {
     /** Limits the whitespace before and after a block, which a model could repeat forever. */
     static final int MAX_WHITESPACE_BYTES = 8;
 
@@ -82,7 +82,7 @@ final class ReasoningTracker {
      * @param outputPosition the position of the first token after the prompt
      * @param tokenText the text of a token, control tokens included
      */
-    ReasoningTracker(
+    public ReasoningTracker(
             Sampling.ReasoningLimit limit, int outputPosition, IntFunction<byte[]> tokenText) {
         this.limit = limit;
         this.outputPosition = outputPosition;
@@ -128,7 +128,7 @@ final class ReasoningTracker {
     }
 
     /** Advances the state over the tokens before {@code position}. */
-    void advanceTo(int position, int[] history) {
+    public void advanceTo(int position, int[] history) {
         int count = Math.max(0, position - firstPosition);
         if (acceptedCount > count || (acceptedCount > 0 && !startsWithAccepted(history))) {
             reset();
@@ -147,19 +147,19 @@ final class ReasoningTracker {
     }
 
     /** The token that should come next; empty unless a block is at its limit. */
-    OptionalInt forcedToken() {
+    public OptionalInt forcedToken() {
         return state == State.FORCING
                 ? OptionalInt.of(limit.forced().get(forcedCount))
                 : OptionalInt.empty();
     }
 
     /** The position of the first token that the grammar applies to, as far as it is known. */
-    int grammarPosition() {
+    public int grammarPosition() {
         return Math.max(outputPosition, grammarPosition);
     }
 
     /** True if the next token may be content, which the grammar then decides. */
-    boolean allowsContent() {
+    public boolean allowsContent() {
         return switch (state) {
             case START, CONTENT -> true;
             case REASONING -> !beforeContent;
@@ -180,7 +180,7 @@ final class ReasoningTracker {
     }
 
     /** True if a strict grammar still waits, and {@link #precedesContent} restricts the tokens. */
-    boolean awaitsStrictGrammar() {
+    public boolean awaitsStrictGrammar() {
         return strict && beforeContent;
     }
 
@@ -189,11 +189,23 @@ final class ReasoningTracker {
         return beforeContent && !headers.isEmpty();
     }
 
+    /** The text that would complete the content header; empty unless one may come next. */
+    public String missingHeader() {
+        boolean due = awaitsHeader() && (state == State.START || state == State.HEADER);
+        return (state == State.HEADER ? headersAfterBlock : headers)
+                .stream()
+                        .filter(header -> due && header.startsWith(recentText.toString()))
+                        .map(header -> header.substring(recentText.length()))
+                        .map(rest -> new String(rest.getBytes(ISO_8859_1), UTF_8))
+                        .findFirst()
+                        .orElse("");
+    }
+
     /**
      * True if the token may come next without being content. A token that holds both the end of a
      * tag and content may not, because the grammar checks whole tokens.
      */
-    boolean precedesContent(int token) {
+    public boolean precedesContent(int token) {
         String text = recentText + new String(tokenText.apply(token), ISO_8859_1);
         return switch (state) {
             case START ->
