@@ -638,7 +638,7 @@ public final class Gateway implements AutoCloseable {
                         CompletionHeaders.FIRST_TOKEN,
                         CompletionHeaders.DECODE,
                         CompletionHeaders.ADJUSTED,
-                        CompletionHeaders.MODEL,
+                        CompletionHeaders.MODEL, CompletionHeaders.ENGINE, CompletionHeaders.WEIGHTS,
                         ServedByReader.HEADER)
                 .maxAge(TimeUnit.HOURS.toSeconds(1))
                 .newDecorator();

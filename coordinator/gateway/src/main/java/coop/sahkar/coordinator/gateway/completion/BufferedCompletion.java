@@ -132,7 +132,7 @@ final class BufferedCompletion {
     }
 
     private synchronized void handleStarted(Started started) {
-        format.onStarted(started);
+        format.onStarted(CompletionHeaders.withServedModel(started));
         headers.onStarted(started);
     }
 
@@ -168,6 +168,6 @@ final class BufferedCompletion {
         ResponseHeadersBuilder builder = KeepAliveResponse.successHeaders();
         headers.addTo(builder);
         headers.addFinal(builder, finished);
-        reply.complete(HttpResponse.of(builder.build(), json));
+        reply.complete(HttpResponse.of(builder.build(), headers.withEngine(json)));
     }
 }

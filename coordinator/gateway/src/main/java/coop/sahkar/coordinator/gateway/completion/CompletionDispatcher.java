@@ -261,8 +261,7 @@ public final class CompletionDispatcher {
     }
 
     private OpenAiRequest resolveModel(OpenAiRequest request) {
-        return request.withModel(
-                runner.models().resolveId(request.generate().getModel()).orElse(""));
+        return request.mapPrompts(runner.models()::resolve);
     }
 
     private CompletableFuture<OpenAiRequest> fillInMiddle(OpenAiRequest request, Caller caller) {

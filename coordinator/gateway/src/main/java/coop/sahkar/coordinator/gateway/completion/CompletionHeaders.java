@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.coordinator.gateway.core.Json;
+import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
@@ -40,7 +43,13 @@ public final class CompletionHeaders {
     /** The id of the serving model, whichever name or alias the caller used. */
     public static final String MODEL = "x-sahkar-model";
 
-    private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
+    /** The product of the last external engine that took part; absent if none did. */
+public static final String ENGINE = "x-sahkar-engine";
+
+/** {@code own} if a donor's own copy of the weights took part, and otherwise {@code published}. */
+public static final String WEIGHTS = "x-sahkar-weights";
+
+private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
 
     private final @Nullable UnaryOperator<String> workerNames;
     private final String historyField;
@@ -48,6 +57,9 @@ public final class CompletionHeaders {
     private final Set<String> adjusted = new LinkedHashSet<>();
     private @Nullable String route;
     private boolean guestsTookPart;
+private boolean hasStarted;
+private String engine = "";
+private boolean ownWeights;
 
     /**
      * Creates the headers of one response.
@@ -82,10 +94,33 @@ public final class CompletionHeaders {
 
     void onRerouted(Rerouted rerouted) {
         guestsTookPart |= rerouted.getGuestWorkers();
-    }
+onEngine(rerouted.getEngine(), rerouted.getOwnWeights()); }
+
+private void onEngine(String product, boolean own) {
+  engine = product.isEmpty() ? engine : product;
+  ownWeights |= own;
+}
+
+/**
+ * Adds the engine to the last JSON object of a body or of a final event, in any API's format,
+ * since the headers may have been sent before a failover.
+ */
+HttpData withEngine(HttpData data) {
+  if (engine.isEmpty()) { return data; }
+  StringBuilder text = new StringBuilder(data.toStringUtf8());
+  String json = Json.write(Json.object().put("product", engine).put("own_weights", ownWeights));
+  return HttpData.ofUtf8(text.insert(text.lastIndexOf("}"), ",\"sahkar_engine\":" + json));
+}
+
+/** An own copy serves the model's name, so its response does not claim the id. */
+static Started withServedModel(Started started) {
+  return started.getOwnWeights() ? started.toBuilder().setModelId(ModelNames.of(started.getModelId())).build() : started;
+}
 
     void onStarted(Started started) {
         guestsTookPart |= started.getGuestWorkers();
+hasStarted = true;
+onEngine(started.getEngine(), started.getOwnWeights());
         if (started.getHistoryRewritten()) {
             adjusted.add(historyField);
         }
@@ -119,7 +154,9 @@ public final class CompletionHeaders {
         if (guestsTookPart) {
             headers.set(ServedByReader.HEADER, "guests");
         }
-        String knownRoute = route;
+        if (hasStarted) { headers.set(WEIGHTS, ownWeights ? "own" : "published"); }
+if (!engine.isEmpty()) { headers.set(ENGINE, engine); }
+String knownRoute = route;
         if (knownRoute != null
                 && !knownRoute.isEmpty()
                 && knownRoute.length() <= GatewayLimits.MAX_ROUTE_HEADER_CHARS) {

@@ -166,7 +166,7 @@ final class StreamedCompletion {
     }
 
     private synchronized boolean handleStarted(Started started) {
-        format.onStarted(started);
+        format.onStarted(CompletionHeaders.withServedModel(started));
         headers.onStarted(started);
         promptTokens = started.getPromptTokens();
         openStream();
@@ -184,7 +184,8 @@ final class StreamedCompletion {
     }
 
     private synchronized boolean handleRerouted(Rerouted rerouted) {
-        if (rerouted.hasResume()) {
+        headers.onRerouted(rerouted);
+if (rerouted.hasResume()) {
             format.onResumePoint(rerouted.getResume());
         }
         return true;
@@ -252,7 +253,8 @@ final class StreamedCompletion {
             return false;
         }
         openStream();
-        format.finishEvents(index, finished).forEach(this::write);
+        List<HttpData> events = format.finishEvents(index, finished);
+for (int i = 0; i < events.size(); i++) { write(i == events.size() - 1 ? headers.withEngine(events.get(i)) : events.get(i)); }
         if (!checkFormatError()) {
             return false;
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.state.ModelTask;
@@ -211,4 +212,9 @@ public final class ModelResolver {
                 ? model.getName()
                 : id.substring(0, end);
     }
+
+/** Replaces a request's model with its id, if it matches exactly one, and notes a name or alias. */
+public GenerateRequest resolve(GenerateRequest request) {
+  return resolveId(request.getModel()).map(id -> request.toBuilder().setModel(id).setByName(request.getByName() || !ModelNames.isId(request.getModel(), id)).build()).orElse(request);
+}
 }

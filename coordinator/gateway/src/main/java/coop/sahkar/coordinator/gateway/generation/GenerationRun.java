@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -89,7 +88,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     GenerationRun(
             GenerationRunner runner,
-            GenerateRequest request, EngineCriteria.Weights weights, Caller caller,
+            GenerateRequest request,  Caller caller,
             Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
@@ -110,7 +109,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         int tierLimit = caller.tier().contextTokens();
         this.machine =
                 new GenerationStateMachine(
-                        runner.timeouts(), request, weights,
+                        runner.timeouts(), request,
                         tierLimit == 0 ? estimate : Math.min(estimate, tierLimit),
                         runner.contextLength(request.getModel(), caller),
                         resumed == null ? null : HiddenRoutes.reveal(pool, resumed),

@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.base.ModelNames;
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -115,7 +113,7 @@ public final class GenerationRunner implements AutoCloseable {
                 RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
         GenerationRun run =
                 new GenerationRun(
-                        this, bounded, ModelNames.isId(original.getModel(), request.getModel()) ? EngineCriteria.Weights.PUBLISHED : EngineCriteria.Weights.ANY,
+                        this, bounded, 
                         caller,
                         caller.hasFlexLimits() ? Workload.FLEX : workload,
                         deadline,
@@ -141,8 +139,7 @@ public final class GenerationRunner implements AutoCloseable {
      * request.
      */
     private GenerateRequest resolve(GenerateRequest original, Caller caller) {
-        return original.toBuilder()
-                .setModel(models.resolveId(original.getModel()).orElse(original.getModel()))
+        return models.resolve(original).toBuilder()
                 .setFlex(caller.flex())
                 .clearServedBy()
                 .addAllServedBy(caller.servedBy())

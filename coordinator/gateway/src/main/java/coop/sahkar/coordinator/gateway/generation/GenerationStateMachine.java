@@ -329,7 +329,7 @@ public final class GenerationStateMachine {
 
     private final GatewayTimeouts timeouts;
     private final GenerateRequest request;
-private final EngineCriteria.Weights weights;
+
     private final int contextLength;
     private final HeadMonitor headMonitor = new HeadMonitor();
 
@@ -384,20 +384,19 @@ private @Nullable Problem declined;
     /**
      * Creates a machine in the state NEW.
      *
-     * @param weights the weights that an external engine must have
      * @param positions the estimated size of the prompt and the completion
      * @param contextLength the maximum size of a session for this caller
      * @param resumedTicket the verified ticket of the request's resume point; null if it has none
      */
     public GenerationStateMachine(
             GatewayTimeouts timeouts,
-            GenerateRequest request, EngineCriteria.Weights weights, int positions,
+            GenerateRequest request,  int positions,
             int contextLength,
             @Nullable Ticket resumedTicket,
             long nowMillis) {
         this.timeouts = timeouts;
         this.request = request;
-this.weights = weights;
+
         this.positions = positions;
         this.contextLength = contextLength;
         this.mayGrow = request.getMaxTokens() == 0;
@@ -553,7 +552,7 @@ private Ticket ticketToReplace() {
 }
 
 private EngineCriteria engineCriteria() {
-  return new EngineCriteria(weights, decliningWorkers, plan.sessionTokens(RequestRules.estimatePromptTokens(request)));
+  return new EngineCriteria(request.getByName() ? EngineCriteria.Weights.ANY : EngineCriteria.Weights.PUBLISHED, decliningWorkers, plan.sessionTokens(RequestRules.estimatePromptTokens(request)));
 }
 
     private RouteQuery routeQuery(Set<String> avoid) {

@@ -144,7 +144,7 @@ public record OpenAiRequest(
     }
 
     /**
-     * Returns a copy with the resolved model id.
+     * Returns a copy with another model.
      *
      * @param model empty to keep the current name
      */
@@ -163,7 +163,7 @@ public record OpenAiRequest(
     }
 
     /** Returns a copy with a change applied to every prompt's request. */
-    OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
+    public OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
         List<GenerateRequest> others = prompts.others().stream().map(change).toList();
         return with(change.apply(generate), adjusted, prompts.withOthers(others));
     }
@@ -245,7 +245,8 @@ public record OpenAiRequest(
         }
         String textGrammar = ResponseFormat.of(fields, !tools.offered().isEmpty(), adjustedFields);
         String grammar = tools.grammar(textGrammar, adjustedFields);
-        if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
+        if (!grammar.isEmpty() && tools.offered().isEmpty()) { generate.setGrammarSchema(ResponseFormat.schemaOf(fields, grammar, adjustedFields)); }
+if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
             generate.getChatBuilder().setContinuesLast(true);
         }
         generate.setSampling(

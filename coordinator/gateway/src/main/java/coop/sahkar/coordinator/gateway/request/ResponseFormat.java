@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.gateway.core.Json;
+import java.util.ArrayList;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
@@ -20,7 +22,10 @@ public final class ResponseFormat {
     private static final Pattern COMMENTS =
             Pattern.compile("(\"(?:\\\\.|[^\"\\\\])*+\"|\\[(?:\\\\.|[^\\]\\\\])*+\\])|#[^\\n]*");
 
-    private ResponseFormat() {}
+    /** The schema of {@code json_object}. */
+static final String ANY_OBJECT = "{\"type\":\"object\"}";
+
+private ResponseFormat() {}
 
     /**
      * Returns the grammar for a response format.
@@ -81,7 +86,19 @@ public final class ResponseFormat {
                 : GuidedDecoding.schemaGrammar(schema, "json_schema");
     }
 
-    /** Validates a caller's grammar and strips its comments, which heads do not accept. */
+    /** Returns the JSON schema that {@link #of} has compiled in full; otherwise an empty string. */
+static String schemaOf(JsonFields fields, String grammar, List<String> adjusted) {
+  if (grammar.equals(SchemaGrammar.anyObject())) { return ANY_OBJECT; }
+  List<String> paths = new ArrayList<>(List.of("/guided_json", "/structured_outputs/json", "/json_schema"));
+  if (!adjusted.contains(FIELD)) {
+    if (fields.object().at("/response_format/type").asString("").equals("json_schema")) { paths.add("/response_format/json_schema/schema"); }
+    paths.add("/response_format/schema");
+  }
+  return paths.stream().map(fields.object()::at).filter(schema -> !schema.isMissingNode() && !schema.isNull()).findFirst()
+      .map(schema -> schema.isString() ? schema.asString() : Json.write(schema)).orElse("");
+}
+
+/** Validates a caller's grammar and strips its comments, which heads do not accept. */
     static String validateGrammar(String grammar, String path) {
         if (grammar.isBlank()) {
             return "";

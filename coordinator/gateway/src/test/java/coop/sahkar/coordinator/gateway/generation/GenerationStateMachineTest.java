@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
@@ -60,7 +59,7 @@ class GenerationStateMachineTest {
     private GenerationStateMachine machine =
             new GenerationStateMachine(
                     TIMEOUTS,
-                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(), EngineCriteria.Weights.ANY, POSITIONS, POSITIONS,
+                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),  POSITIONS, POSITIONS,
                     null,
                     0);
     private long nowMillis;
@@ -145,7 +144,7 @@ class GenerationStateMachineTest {
                 .setHeight(480);
         machine =
                 new GenerationStateMachine(
-                        TIMEOUTS, request.build(), EngineCriteria.Weights.ANY, POSITIONS, POSITIONS, null, 0);
+                        TIMEOUTS, request.build(),  POSITIONS, POSITIONS, null, 0);
         RouteQuery query = ((RoutingAction.Enqueue) handle(new Event.Start()).getFirst()).query();
         assertThat(query.images()).isTrue();
         assertThat(query.kv().expectedTokens()).isBetween(300, 320);

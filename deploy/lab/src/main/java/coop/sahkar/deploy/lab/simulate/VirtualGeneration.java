@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionController;
@@ -88,7 +87,7 @@ final class VirtualGeneration {
                                 .setModel(request.modelId())
                                 .setMaxTokens(request.maxTokens())
                                 .addAllServedBy(firstRoute.ticket().ticket().servedBy())
-                                .build(), EngineCriteria.Weights.ANY,
+                                .build(), 
                         request.positions(),
                         request.positions(),
                         null,
