@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import coop.sahkar.base.http.WebClient;
 import coop.sahkar.proto.web.EnvProxySelector;
 import coop.sahkar.worker.external.api.EngineException.Kind;

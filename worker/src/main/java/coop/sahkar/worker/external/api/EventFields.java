@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import coop.sahkar.worker.external.api.Completer.Logprob;
 import java.util.ArrayList;
 import java.util.List;

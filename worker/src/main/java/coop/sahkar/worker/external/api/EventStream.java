@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import coop.sahkar.worker.external.api.Completer.Chunk;
 import coop.sahkar.worker.external.api.Completer.End;
 import coop.sahkar.worker.external.api.EngineException.Kind;

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.external.api.Completer.Chunk;
@@ -132,7 +133,12 @@ record LlamaServerEngine(EngineHttp http) implements ExternalEngine {
     }
 
     private static void addBias(ArrayNode biases, int token, float bias) {
-        biases.addPOJO(List.<Object>of(token, bias <= BAN ? Boolean.FALSE : Float.valueOf(bias)));
+        ArrayNode pair = biases.addArray().add(token);
+        if (bias <= BAN) {
+            pair.add(false);
+        } else {
+            pair.add(bias);
+        }
     }
 
     @Override

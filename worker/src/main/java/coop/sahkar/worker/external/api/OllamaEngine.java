@@ -142,7 +142,10 @@ final class OllamaEngine implements ExternalEngine {
                 false,
                 new SamplingSupport(parameters, Parameter::llamaName, features),
                 (request, options) ->
-                        encode(model, request, setsTypicalP ? options.put("typical_p", 1) : options),
+                        encode(
+                                model,
+                                request,
+                                setsTypicalP ? options.put("typical_p", 1) : options),
                 request -> (event, output) -> decode(event, request.sampling().logprobs(), output));
     }
 

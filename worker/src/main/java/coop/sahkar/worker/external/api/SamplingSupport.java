@@ -95,7 +95,7 @@ record SamplingSupport(
 
     /** Returns the samplers that affect the choice of a token, in the request's order. */
     static List<SamplerType> activeSamplers(Sampling sampling) {
-        boolean greedy = sampling.temperature() == 0;
+        boolean greedy = isGreedy(sampling);
         List<SamplerType> order =
                 sampling.order().isEmpty()
                         ? List.of(SamplerType.values())
@@ -108,16 +108,24 @@ record SamplingSupport(
                 .toList();
     }
 
+    /** As in the pool's sampler chain, a temperature of 0 alone does not imply the argmax. */
+    private static boolean isGreedy(Sampling sampling) {
+        return sampling.temperature() == 0
+                && sampling.get(Parameter.DYNATEMP_RANGE) == 0
+                && !sampling.isOn(SamplerType.XTC)
+                && sampling.order().isEmpty();
+    }
+
     /** Returns a parameter's value, or its default if the value has no effect. */
     private static float effectiveValue(Sampling sampling, Parameter parameter) {
         List<SamplerType> active = activeSamplers(sampling);
         boolean inActiveSampler = parameter.sampler().filter(active::contains).isPresent();
         boolean effective =
                 switch (parameter) {
-                    case TEMPERATURE -> inActiveSampler || sampling.temperature() == 0;
+                    case TEMPERATURE -> inActiveSampler || isGreedy(sampling);
                     case DYNATEMP_EXPONENT ->
-                        inActiveSampler && sampling.get(Parameter.DYNATEMP_RANGE) > 0;
-                    case MIN_KEEP -> sampling.temperature() > 0 && sampling.get(parameter) > 1;
+                            inActiveSampler && sampling.get(Parameter.DYNATEMP_RANGE) > 0;
+                    case MIN_KEEP -> !isGreedy(sampling) && sampling.get(parameter) > 1;
                     default -> inActiveSampler;
                 };
         return effective ? sampling.get(parameter) : parameter.defaultValue();

@@ -3,6 +3,7 @@ package coop.sahkar.worker.external.api;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.external.api.Completer.Chunk;
 import coop.sahkar.worker.external.api.Completer.End;
@@ -263,6 +264,7 @@ class ExternalEngineTest {
         "OLLAMA, 0, REPETITION_PENALTY, 1.1, repetition_penalty",
         "OLLAMA, 1, TYPICAL_P, 0.5, typical_p",
         "VLLM, 0, PENALTY_WINDOW, 64,",
+        "VLLM, 0, XTC_PROBABILITY, 0.5, xtc_probability",
         "VLLM, 0, DRY_MULTIPLIER, 1, dry_multiplier",
         "LLAMA_SERVER, 1, XTC_PROBABILITY, 0.5,",
         "LLAMA_SERVER, 1, TOP_A, 0.5, top_a"

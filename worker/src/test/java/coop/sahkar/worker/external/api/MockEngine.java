@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
@@ -80,7 +81,9 @@ public final class MockEngine implements AutoCloseable {
     /** Listens on the given port, as an engine does after a restart. */
     public MockEngine(Product product, int port) throws IOException {
         this.product = product;
-        server = HttpServer.create(new InetSocketAddress(InetAddress.ofLiteral("127.0.0.1"), port), 0);
+        server =
+                HttpServer.create(
+                        new InetSocketAddress(InetAddress.ofLiteral("127.0.0.1"), port), 0);
         server.setExecutor(threads);
         server.createContext("/", this::handle);
         server.start();
@@ -164,23 +167,24 @@ public final class MockEngine implements AutoCloseable {
     private String describe(String path) {
         String template =
                 switch (product + " " + path) {
-                    case "LLAMA_SERVER /v1/models" -> "{'data':[{'id':NAME,'owned_by':'llamacpp'}]}";
+                    case "LLAMA_SERVER /v1/models" ->
+                            "{'data':[{'id':NAME,'owned_by':'llamacpp'}]}";
                     case "LLAMA_SERVER /props" ->
-                        "{'default_generation_settings':{'n_ctx':CONTEXT},'total_slots':2,"
-                                + "'model_path':FILE}";
+                            "{'default_generation_settings':{'n_ctx':CONTEXT},'total_slots':2,"
+                                    + "'model_path':FILE}";
                     case "OLLAMA /v1/models" -> "{'data':[{'id':NAME,'owned_by':'library'}]}";
                     case "OLLAMA /api/version" -> "{'version':'0.24.0'}";
                     case "OLLAMA /api/tags" -> "{'models':[{'name':NAME,'digest':FILE}]}";
                     case "OLLAMA /api/ps" ->
-                        "{'models':[{'name':NAME,'digest':FILE,'context_length':CONTEXT}]}";
+                            "{'models':[{'name':NAME,'digest':FILE,'context_length':CONTEXT}]}";
                     case "OLLAMA /api/show" ->
-                        "{'modelfile':FROM,'capabilities':['completion'],'model_info':"
-                                + "{'general.architecture':'llama','tokenizer.ggml.tokens':null}}";
+                            "{'modelfile':FROM,'capabilities':['completion'],'model_info':"
+                                    + "{'general.architecture':'llama','tokenizer.ggml.tokens':null}}";
                     case "OLLAMA /api/generate" -> "{'response':' f','done':true,'logprobs':[]}";
                     case "VLLM /version" -> "{'version':'0.33.0'}";
                     case "VLLM /v1/models" ->
-                        "{'data':[{'id':NAME,'owned_by':'vllm','root':FILE,"
-                                + "'max_model_len':CONTEXT}]}";
+                            "{'data':[{'id':NAME,'owned_by':'vllm','root':FILE,"
+                                    + "'max_model_len':CONTEXT}]}";
                     case "OPENAI /v1/models" -> "{'data':[{'id':NAME,'context_length':CONTEXT}]}";
                     default -> "";
                 };
@@ -230,8 +234,8 @@ public final class MockEngine implements AutoCloseable {
     private String contextError() {
         return switch (product) {
             case LLAMA_SERVER ->
-                "{'error':{'code':400,'message':'request exceeds the available context size',"
-                        + "'type':'exceed_context_size_error'}}";
+                    "{'error':{'code':400,'message':'request exceeds the available context size',"
+                            + "'type':'exceed_context_size_error'}}";
             case OLLAMA -> "{'error':'the input length exceeds the context length'}";
             case VLLM, OPENAI -> "{'error':{'message':'The maximum context length is exceeded'}}";
         };
@@ -262,25 +266,25 @@ public final class MockEngine implements AutoCloseable {
         String template =
                 switch (product) {
                     case LLAMA_SERVER ->
-                        ("{'content':TEXT,'tokens':[%1$s],'stop':false,'tokens_predicted':%2$s,"
-                                        + "'completion_probabilities':[{'id':%1$s,%3$s,"
-                                        + "'top_logprobs':[{'id':%1$s,%3$s}]}]}")
-                                .formatted(last, generated, candidate);
+                            ("{'content':TEXT,'tokens':[%1$s],'stop':false,'tokens_predicted':%2$s,"
+                                            + "'completion_probabilities':[{'id':%1$s,%3$s,"
+                                            + "'top_logprobs':[{'id':%1$s,%3$s}]}]}")
+                                    .formatted(last, generated, candidate);
                     case OLLAMA ->
-                        "{'response':TEXT,'done':false,'logprobs':%s}"
-                                .formatted(
-                                        each(
-                                                piece,
-                                                "{%1$s,'top_logprobs':[{%1$s}]}"
-                                                        .formatted(candidate)));
+                            "{'response':TEXT,'done':false,'logprobs':%s}"
+                                    .formatted(
+                                            each(
+                                                    piece,
+                                                    "{%1$s,'top_logprobs':[{%1$s}]}"
+                                                            .formatted(candidate)));
                     case VLLM ->
-                        ("{'choices':[{'text':TEXT,'finish_reason':null,'token_ids':%s,'logprobs':"
-                                        + "{'tokens':%s,'token_logprobs':%s,'top_logprobs':%s}}]}")
-                                .formatted(
-                                        piece.ids(),
-                                        each(piece, "'token_id:ID'"),
-                                        each(piece, String.valueOf(LOGPROB)),
-                                        each(piece, "{'token_id:ID':" + LOGPROB + "}"));
+                            ("{'choices':[{'text':TEXT,'finish_reason':null,'token_ids':%s,'logprobs':"
+                                            + "{'tokens':%s,'token_logprobs':%s,'top_logprobs':%s}}]}")
+                                    .formatted(
+                                            piece.ids(),
+                                            each(piece, "'token_id:ID'"),
+                                            each(piece, String.valueOf(LOGPROB)),
+                                            each(piece, "{'token_id:ID':" + LOGPROB + "}"));
                     case OPENAI -> "{'choices':[{'text':TEXT,'finish_reason':null}]}";
                 };
         return json(template).replace("TEXT", quote(piece.text()));
@@ -296,22 +300,23 @@ public final class MockEngine implements AutoCloseable {
         List<String> events =
                 switch (product) {
                     case LLAMA_SERVER ->
-                        List.of(
-                                ("{'content':'','tokens':[],'stop':true,'stop_type':'%s',"
-                                                + "'tokens_evaluated':%s,'tokens_predicted':%s,"
-                                                + "'truncated':false,'timings':{'cache_n':0}}")
-                                        .formatted(limited ? "limit" : "eos", prompt, generated));
+                            List.of(
+                                    ("{'content':'','tokens':[],'stop':true,'stop_type':'%s',"
+                                                    + "'tokens_evaluated':%s,'tokens_predicted':%s,"
+                                                    + "'truncated':false,'timings':{'cache_n':0}}")
+                                            .formatted(
+                                                    limited ? "limit" : "eos", prompt, generated));
                     case OLLAMA ->
-                        List.of(
-                                ("{'response':'','done':true,'done_reason':'%s',"
-                                                + "'prompt_eval_count':%s,'eval_count':%s}")
-                                        .formatted(reason, prompt, generated));
+                            List.of(
+                                    ("{'response':'','done':true,'done_reason':'%s',"
+                                                    + "'prompt_eval_count':%s,'eval_count':%s}")
+                                            .formatted(reason, prompt, generated));
                     case VLLM, OPENAI ->
-                        List.of(
-                                "{'choices':[{'text':'','finish_reason':'" + reason + "'}]}",
-                                "{'choices':[],'usage':{'prompt_tokens':%s,'completion_tokens':%s}}"
-                                        .formatted(prompt, generated),
-                                "[DONE]");
+                            List.of(
+                                    "{'choices':[{'text':'','finish_reason':'" + reason + "'}]}",
+                                    "{'choices':[],'usage':{'prompt_tokens':%s,'completion_tokens':%s}}"
+                                            .formatted(prompt, generated),
+                                    "[DONE]");
                 };
         for (String event : events) {
             emit(out, json(event));
