@@ -370,6 +370,14 @@ class AccountPagesIT extends InBrowser {
         command.getByText("-Memory 8G").waitFor();
         assertThat(command.textContent()).contains("sahkar-join-", "/install.ps1");
 
+        page.getByText("that I already run").click();
+        command.getByText("-Engine 'http://localhost:11434'").waitFor();
+        assertThat(command.textContent()).doesNotContain("-Memory");
+        member.assertNoProblems();
+        page.getByLabel("Its address").fill("localhost'; echo '");
+        page.getByText("Enter an address such as").waitFor();
+        assertThat(command.count()).isZero();
+
         page.setViewportSize(1000, 1280);
         member.open("/account");
         page.locator("#snippet").waitFor();

@@ -10,6 +10,7 @@ param(
     [string]$Threads,
     [string]$Disk,
     [string]$Gpu,
+    [string]$Engine,
     [switch]$Service,
     [switch]$NoStart,
     # For 'sahkar upgrade' and 'sahkar uninstall', which run the installed copy of this script.
@@ -102,9 +103,15 @@ function Get-SignedDownload($path, $file) {
     }
 }
 
+function Test-Engine {
+    if ($Engine) { return $Engine -ne 'off' }
+    $remembered = Join-Path $data 'worker/options'
+    (Test-Path -LiteralPath $remembered) -and (Select-String -LiteralPath $remembered '^engine=(?!off$)' -Quiet)
+}
+
 function Get-Manifest {
     $archives = 'sahkar,llama-windows-x64'
-    if (Test-Path -LiteralPath "$env:SystemRoot/System32/vulkan-1.dll") { $archives += ',gpu-windows-x64' }
+    if (-not (Test-Engine) -and (Test-Path -LiteralPath "$env:SystemRoot/System32/vulkan-1.dll")) { $archives += ',gpu-windows-x64' }
     $file = Join-Path $stage 'manifest'
     Get-SignedDownload "/download/manifest?archives=$archives" $file
     $lines = @(Get-Content -LiteralPath $file)
@@ -171,7 +178,7 @@ function Install-Llama($version) {
     $options = @('--mirror', $mirror)
     if ($state.Trust) { $options += '--mirror-ca', $state.Trust[1] }
     $gpuIsOff = (Test-Path -LiteralPath $config) -and (Select-String -LiteralPath $config '^ *worker\.gpu *= *off' -Quiet)
-    if ($Gpu -eq 'off' -or $gpuIsOff) { $options += '--backend', 'cpu' }
+    if ($Gpu -eq 'off' -or $gpuIsOff -or (Test-Engine)) { $options += '--backend', 'cpu' }
     & (Join-Path $version 'bin/sahkar.cmd') llama @options
     $usable = @('llama/current', "$version/lib/llama") | Where-Object { Test-Path -LiteralPath ([IO.Path]::Combine($root, $_)) }
     if (-not $usable) { throw "There is no llama.cpp for Windows. Run the command again, tell the pool's operator, or use the Linux command in WSL." }
@@ -187,6 +194,7 @@ function Join-Pool {
     $workerData = Join-Path $data 'worker'
     $existed = Test-Path -LiteralPath $workerData
     $options = @(Get-Settings | ForEach-Object { "--$_" })
+    if ($Engine) { $options += "--engine=$Engine" } # not for the settings file: the worker remembers it, with its key
     $env:SAHKAR_JOIN = $Token
     try { & (Join-Path $new 'bin/sahkar.cmd') worker --join-only @options } finally { $env:SAHKAR_JOIN = $null }
     if ($LASTEXITCODE -ne 0) {
@@ -260,6 +268,8 @@ function Invoke-Staged($work) {
 
 function Install-Sahkar {
     if ($authority -and $Token -notlike 'sahkar-join-?*') { throw "The command has no join token. Copy all of it from $baseUrl/join." }
+    # cmd.exe would interpret other characters in the launcher's arguments.
+    if ($Engine -match '[^A-Za-z0-9.:/_~\[\]-]') { throw '-Engine takes an address such as http://localhost:11434.' }
     if ($isOutsideProfile) { New-PrivateRoot }
     $current = Get-Current
     if ($current -and (Get-Content -LiteralPath (Join-Path $current 'pool')) -ne $baseUrl) {

@@ -18,6 +18,7 @@ Installs Sahkar from $base_url and lends this machine to that pool.
 Copy the complete command, with its join token, from $base_url/join.
 
   --memory SIZE     memory to lend, such as 8G; also --threads N, --disk SIZE and --gpu off|auto|N
+  --engine URL      lend the Ollama, llama-server or vLLM that runs there, instead of memory
   --service         keep the worker running, as a service
   --no-start        install and join, but do not start the worker
   --download-java   use the pool's Java runtime even if this machine has Java 25
@@ -54,8 +55,8 @@ confirm() { # asks question $1; an empty reply means $2, y or n
 parse_options() {
     while [ $# -gt 0 ]; do
         case $1 in
-            --memory=* | --threads=* | --disk=* | --gpu=*) add_setting "${1%%=*}" "${1#*=}" ;;
-            --memory | --threads | --disk | --gpu)
+            --memory=* | --threads=* | --disk=* | --gpu=* | --engine=*) add_setting "${1%%=*}" "${1#*=}" ;;
+            --memory | --threads | --disk | --gpu | --engine)
                 [ $# -gt 1 ] || die "$1 needs a value."
                 add_setting "$1" "$2"
                 shift
@@ -84,6 +85,11 @@ parse_options() {
 }
 
 add_setting() { # option $1 with value $2; the worker validates it before it joins
+    if [ "$1" = --engine ]; then # not for the settings file: the worker remembers it, with its key
+        engine=$2
+        [ -n "$engine" ] || die "--engine needs a value."
+        return
+    fi
     value=$(printf %s "$2" | tr -d ' ')
     case $value in '' | *[!A-Za-z0-9.,:_-]*) die "'$2' is not a valid value for $1." ;; esac
     settings="$settings ${1#--}=$value"
@@ -110,8 +116,13 @@ detect_platform() {
     fi
 }
 
+lends_engine() {
+    case ${engine:-$(sed -n 's/^engine=//p' "$data/worker/options" 2>/dev/null)} in '' | [Oo][Ff][Ff]) return 1 ;; esac
+}
+
 needs_gpu_backend() {
     case $platform in mac-*) return 0 ;; esac
+    if lends_engine; then return 1; fi
     [ -e /dev/dri ] || [ -e /dev/nvidiactl ] || [ -e /dev/kfd ] || [ -e /dev/dxg ] || return 1
     # NixOS and others have no ldconfig cache; download the backend unless the loader is known to be missing.
     libraries=$(PATH=$PATH:/sbin:/usr/sbin ldconfig -p 2>/dev/null) || return 0
@@ -334,7 +345,7 @@ install_llama() {
     [ -f "$1/lib/llama-archives.txt" ] || return 0
     backend=
     case "$settings " in *' gpu=off '*) backend=$cpu_backend ;; esac
-    if grep -qs '^ *worker\.gpu *= *off' "$config"; then backend=$cpu_backend; fi
+    if lends_engine || grep -qs '^ *worker\.gpu *= *off' "$config"; then backend=$cpu_backend; fi
     code=0
     "$1/bin/sahkar" llama --mirror "${SAHKAR_FETCH_LLAMA:-$base_url/download/llama}" ${ca_file:+--mirror-ca "$ca_file"} \
         ${backend:+--backend "$backend"} </dev/null || code=$?
@@ -439,7 +450,7 @@ join_pool() {
     [ -d "$data/worker" ] || created_worker_data=yes
     set --
     for setting in $settings; do set -- "$@" "--$setting"; done
-    SAHKAR_JOIN=$token "$new/bin/sahkar" worker --join-only "$@" </dev/null ||
+    SAHKAR_JOIN=$token "$new/bin/sahkar" worker --join-only "$@" ${engine:+"--engine=$engine"} </dev/null ||
         die "This machine did not join. If its token was refused, get a new command from $base_url/join."
     created_worker_data=
 }
@@ -664,7 +675,7 @@ main() {
     token=${SAHKAR_JOIN:-}
     unset SAHKAR_JOIN
     action=install start='' settings='' download_java='' delete_data='' ca_file='' created_worker_data='' warned=''
-    unattended='' worker=''
+    unattended='' worker='' engine=''
     outcome="Nothing was installed."
     parse_options "$@"
 

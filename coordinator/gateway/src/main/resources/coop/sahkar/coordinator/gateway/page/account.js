@@ -158,8 +158,8 @@ function renderStatus({ connected, state, activity }) {
   ];
 }
 
-/** @param {{ about: import("./about.js").About | null, lends: boolean }} props */
-function OwnMachines({ about, lends }) {
+/** @param {{ about: import("./about.js").About | null, lends: boolean, guest: boolean }} props */
+function OwnMachines({ about, lends, guest }) {
   const action = useAction();
   const list = useFetch("v1/account/machines", POLL_MILLIS);
   /** @type {OwnMachine[]} */
@@ -211,7 +211,7 @@ function OwnMachines({ about, lends }) {
         history &&
         h(MachineHistory, { key: id, name, history, open: machines.length <= MAX_OPEN_HISTORIES }),
     ),
-    h(LendMachine, { about, permitted: lends }),
+    h(LendMachine, { about, permitted: lends, guest }),
   );
 }
 
@@ -259,7 +259,7 @@ export function AccountPage({ about, account, membership, reloadAccount }) {
             h(Usage, { limits: account.limits }),
             (hasMemberRole(account) || guest) && [
               h(Given, { account, onChanged: reloadAccount }),
-              h(OwnMachines, { about, lends: account.lends }),
+              h(OwnMachines, { about, lends: account.lends, guest }),
               h(OwnKeys, {
                 revision: JSON.stringify([membership?.member.device_details, agentKeys]),
               }),

@@ -8,6 +8,7 @@ import { useAction, useFetch } from "./requests.js";
 
 /** @typedef {"linux" | "macos" | "windows"} System */
 /** @typedef {{ sh: string, powershell: string }} Installer */
+/** @typedef {{ kind: "memory" | "engine", gigabytes: number, address: string }} Offer */
 
 const SYSTEMS = { linux: "Linux", macos: "macOS", windows: "Windows" };
 
@@ -39,46 +40,90 @@ export function PhoneNotice() {
     : null;
 }
 
-/** @param {{ gigabytes: number, onChange: (gigabytes: number) => void }} props */
-export function MemoryChoice({ gigabytes, onChange }) {
-  return h(
-    "label",
-    {},
-    t("memory"),
-    " ",
-    h(
-      "select",
-      {
-        value: gigabytes,
-        onChange: (/** @type {any} */ event) => onChange(Number(event.target.value)),
-      },
-      MEMORY_CHOICES.map((value) =>
-        h("option", { value, key: value }, value ? formatBytes(value * 2 ** 30) : t("automatic")),
-      ),
+/** @type {Offer} */
+export const DEFAULT_OFFER = { kind: "memory", gigabytes: 0, address: "http://localhost:11434" };
+
+/** An address in these characters means the same to sh and PowerShell between single quotes. */
+const ENGINE_ADDRESS = /^[A-Za-z0-9[][\w.:/~[\]-]*$/;
+
+/**
+ * Lets a donor choose between memory and an engine that they already run.
+ * @param {{ offer: Offer, guest: boolean, onChange: (offer: Offer) => void }} props
+ */
+export function OfferChoice({ offer, guest, onChange }) {
+  const memory = h(
+    "select",
+    {
+      value: offer.gigabytes,
+      onChange: (/** @type {any} */ event) =>
+        onChange({ ...offer, gigabytes: Number(event.target.value) }),
+    },
+    MEMORY_CHOICES.map((value) =>
+      h("option", { value, key: value }, value ? formatBytes(value * 2 ** 30) : t("automatic")),
     ),
   );
+  const address = h("input", {
+    value: offer.address,
+    inputMode: "url",
+    dir: "ltr",
+    spellcheck: false,
+    onInput: (/** @type {any} */ event) => onChange({ ...offer, address: event.target.value }),
+  });
+  const engine = offer.kind === "engine";
+  return [
+    h(
+      "div",
+      { class: "choices" },
+      !guest &&
+        h(ToggleGroup, {
+          label: t("whatToLend"),
+          options: { memory: t("lendMemory"), engine: t("lendEngine") },
+          selected: offer.kind,
+          onSelect: (/** @type {Offer["kind"]} */ kind) => onChange({ ...offer, kind }),
+        }),
+      h("label", {}, t(engine ? "engineAddress" : "memory"), " ", engine ? address : memory),
+    ),
+    guest && h("p", { class: "muted" }, t("engineForMembers")),
+    engine &&
+      (offerOptions(offer, "linux") === null
+        ? h("p", { class: "error", role: "alert" }, t("engineAddressInvalid"))
+        : h("p", { class: "muted" }, t("engineKeyHint"))),
+  ];
+}
+
+/**
+ * The end of a command line, with its leading space; null if the engine's address is invalid.
+ * @param {Offer} offer
+ * @param {System} system
+ */
+export function offerOptions({ kind, gigabytes, address }, system) {
+  const [memory, engine] = system === "windows" ? ["-Memory", "-Engine"] : ["--memory", "--engine"];
+  if (kind === "engine") {
+    return ENGINE_ADDRESS.test(address.trim()) ? ` ${engine} '${address.trim()}'` : null;
+  }
+  return gigabytes ? ` ${memory} ${gigabytes}G` : "";
 }
 
 /**
  * @param {Installer} installer
- * @param {{ system: System, gigabytes: number, token: string }} choices
+ * @param {{ system: System, token: string }} choices
  */
-function installCommand(installer, { system, gigabytes, token }) {
-  const [template, option] =
-    system === "windows" ? [installer.powershell, "-Memory"] : [installer.sh, "--memory"];
-  const command = template.replaceAll("{token}", () => token);
-  return gigabytes ? `${command} ${option} ${gigabytes}G` : command;
+function installCommand(installer, { system, token }) {
+  const template = system === "windows" ? installer.powershell : installer.sh;
+  return template.replaceAll("{token}", () => token);
 }
 
 /**
  * Each command contains a new join token, which admits one machine. A pool without TLS has no tokens.
- * @param {{ immediately: boolean, encrypted: boolean }} props whether to create the first token without a click
+ * @param {{ immediately: boolean, encrypted: boolean, guest: boolean }} props whether to create the first token
+ *     without a click
  */
-export function InstallCommand({ immediately, encrypted }) {
+export function InstallCommand({ immediately, encrypted, guest }) {
   const installer = useFetch("v1/installer");
   const action = useAction();
   const [system, setSystem] = useState(detectSystem);
-  const [gigabytes, setGigabytes] = useState(0);
+  const [offer, setOffer] = useState(DEFAULT_OFFER);
+  const options = offerOptions(offer, system);
   const [grant, setGrant] = useState(
     /** @type {{ token: string, expires_at: number } | null} */ (null),
   );
@@ -114,8 +159,8 @@ export function InstallCommand({ immediately, encrypted }) {
           selected: place,
           onSelect: setPlace,
         }),
-      h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
     ),
+    h(OfferChoice, { offer, guest, onChange: setOffer }),
     // The other systems can fall back to the llama.cpp in the jars.
     system === "windows" &&
       platforms?.every((platform) => !platform.startsWith("windows")) &&
@@ -124,14 +169,15 @@ export function InstallCommand({ immediately, encrypted }) {
       h("p", { class: "muted" }, t("installerUntested", { system: SYSTEMS[system] })),
     (grant || !encrypted) &&
       installer.value &&
+      options !== null &&
       h(Copyable, {
         id: "install-command",
         label: t(system === "windows" ? "pasteInPowerShell" : "pasteInTerminal"),
-        text: installCommand((place === "lan" && lan) || installer.value, {
-          system,
-          gigabytes,
-          token: grant?.token ?? "",
-        }),
+        text:
+          installCommand((place === "lan" && lan) || installer.value, {
+            system,
+            token: grant?.token ?? "",
+          }) + options,
       }),
     grant &&
       h("p", { class: "muted" }, t("installValidity", { when: formatTime(grant.expires_at) })),

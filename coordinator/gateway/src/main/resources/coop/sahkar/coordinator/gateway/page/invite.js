@@ -210,7 +210,13 @@ function AccountCreated({ about, created, account, membership }) {
       "lend",
       t("lendOptional"),
       h("p", {}, t("joinIntro")),
-      account && h(LendMachine, { about, permitted: account.lends, immediately: true }),
+      account &&
+        h(LendMachine, {
+          about,
+          permitted: account.lends,
+          guest: account.role === "guest",
+          immediately: true,
+        }),
     ),
   ];
 }

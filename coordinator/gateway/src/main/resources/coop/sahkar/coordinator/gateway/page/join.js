@@ -4,7 +4,14 @@ import { AccountRequired } from "./about.js";
 import { ModelsInNeed, OneMoreMachine } from "./capacity.js";
 import { Copyable } from "./controls.js";
 import { t } from "./i18n.js";
-import { InstallCommand, isEncrypted, MemoryChoice, PhoneNotice } from "./install.js";
+import {
+  DEFAULT_OFFER,
+  InstallCommand,
+  isEncrypted,
+  OfferChoice,
+  offerOptions,
+  PhoneNotice,
+} from "./install.js";
 import { h, useState } from "./lib.js";
 
 /** @typedef {import("./about.js").About | null} About */
@@ -17,26 +24,25 @@ function isLocalPool(about) {
   return !isEncrypted(about) && ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
 }
 
-function LocalWorkerCommand() {
-  const [gigabytes, setGigabytes] = useState(0);
-  const command = [
-    "sahkar worker",
-    gigabytes > 0 && `--memory ${gigabytes}G`,
-    location.port !== "7311" && `--coordinator ${location.host}`,
-  ];
+/** @param {{ guest: boolean }} props */
+function LocalWorkerCommand({ guest }) {
+  const [offer, setOffer] = useState(DEFAULT_OFFER);
+  const options = offerOptions(offer, "linux");
+  const coordinator = location.port === "7311" ? "" : ` --coordinator ${location.host}`;
   return [
     h("p", {}, t("stepRunHere")),
-    h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
-    h(Copyable, { label: t("pasteInTerminal"), text: command.filter(Boolean).join(" ") }),
+    h(OfferChoice, { offer, guest, onChange: setOffer }),
+    options !== null &&
+      h(Copyable, { label: t("pasteInTerminal"), text: `sahkar worker${options}${coordinator}` }),
   ];
 }
 
 /**
  * How to lend a machine to this pool.
- * @param {{ about: About, permitted: boolean, immediately?: boolean }} props whether the account may create join
- *     tokens, and whether to create one without a click
+ * @param {{ about: About, permitted: boolean, guest: boolean, immediately?: boolean }} props whether the account may
+ *     create join tokens, and whether to create one without a click
  */
-export function LendMachine({ about, permitted, immediately = false }) {
+export function LendMachine({ about, permitted, guest, immediately = false }) {
   if (!about) {
     return null;
   }
@@ -47,8 +53,8 @@ export function LendMachine({ about, permitted, immediately = false }) {
     h(PhoneNotice, {}),
     about.home && location.protocol === "http:" && h("p", { class: "byline" }, t("joinFromHost")),
     isLocalPool(about)
-      ? h(LocalWorkerCommand, {})
-      : h(InstallCommand, { immediately, encrypted: isEncrypted(about) }),
+      ? h(LocalWorkerCommand, { guest })
+      : h(InstallCommand, { immediately, encrypted: isEncrypted(about), guest }),
   ];
 }
 
@@ -63,7 +69,11 @@ export function JoinPage({ about, account }) {
     h("h1", {}, t("joinTitle")),
     h("p", { class: "lead" }, t("joinIntro")),
     account?.account || !isEncrypted(about)
-      ? h(LendMachine, { about, permitted: account?.lends === true })
+      ? h(LendMachine, {
+          about,
+          permitted: account?.lends === true,
+          guest: account?.role === "guest",
+        })
       : [h(PhoneNotice, {}), h(AccountRequired, { about, reason: "joinNeedsAccount" })],
     h(ModelsInNeed, {}),
     h(OneMoreMachine, {}),

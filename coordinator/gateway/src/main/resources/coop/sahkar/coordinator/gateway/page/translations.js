@@ -600,6 +600,25 @@ export const TEXTS = {
   ],
   joinNext: ["What happens next", "इसके बाद क्या होगा"],
   memory: ["Memory to lend", "देने के लिए मेमोरी"],
+  whatToLend: ["What to lend", "क्या देना है"],
+  lendMemory: ["Memory and GPU", "मेमोरी और GPU"],
+  lendEngine: [
+    "The Ollama, llama-server or vLLM that I already run",
+    "मेरा पहले से चल रहा Ollama, llama-server या vLLM",
+  ],
+  engineAddress: ["Its address", "उसका पता"],
+  engineAddressInvalid: [
+    "Enter an address such as http://localhost:11434, without a password.",
+    "http://localhost:11434 जैसा पता लिखें, पासवर्ड के बिना।",
+  ],
+  engineKeyHint: [
+    "The worker downloads no model. If the engine needs an API key, set SAHKAR_ENGINE_KEY in the terminal first; the key stays on your computer.",
+    "वर्कर कोई मॉडल डाउनलोड नहीं करता। इंजन को API कुंजी चाहिए तो पहले टर्मिनल में SAHKAR_ENGINE_KEY सेट करें; कुंजी आपके कंप्यूटर पर ही रहती है।",
+  ],
+  engineForMembers: [
+    "Only members can lend an Ollama, llama-server or vLLM that they already run.",
+    "पहले से चल रहा Ollama, llama-server या vLLM सिर्फ़ सदस्य दे सकते हैं।",
+  ],
   pasteInTerminal: ["Paste into a terminal", "टर्मिनल में पेस्ट करें"],
   pasteInPowerShell: ["Paste into PowerShell", "PowerShell में पेस्ट करें"],
   joinFromHost: [

@@ -150,6 +150,20 @@ class InstallScriptTest {
     }
 
     @Test
+    void anEnginesAddressReachesTheWorkerAsOneWordAndNotTheSettingsFile() throws Exception {
+        release("printf '<%s>' \"$@\" \"$SAHKAR_ENGINE_KEY\"");
+        Run run =
+                sh(
+                        "export SAHKAR_ENGINE_KEY=secret; %s --engine 'http://[::1]:1/a *'"
+                                .formatted(
+                                        scripts.shCommand(true)
+                                                .replace("{token}", "sahkar-join-x")));
+        assertThat(run.output())
+                .contains("<worker><--join-only><--engine=http://[::1]:1/a *><secret>");
+        assertThat(home().resolve(".config/sahkar/config.properties")).doesNotExist();
+    }
+
+    @Test
     void aDownloadThatCannotFinishInstallsNothing() throws Exception {
         fault = Fault.CUT_AND_OFFLINE;
         assertNothingInstalled(install(""), "sahkar.tar.gz failed", "run the command again");
