@@ -45,26 +45,37 @@ final class OptionTable {
                     "--tunnel=proxy",
                     "--webhook=https://hooks.test/topic");
 
+    private static final List<String> HOME =
+            List.of(
+                    "--download-backend=no",
+                    "--engine=http://engine.test:11434",
+                    "--engine-key=hooks.test",
+                    "--engine-key-file=/key",
+                    "--engine-model=qwen3:8b=qwen3,a=b",
+                    "--engine-slots=4");
+
     /** The options in the options file, by command. */
     static final Map<String, List<String>> SAVED =
             Map.of(
                     "coordinator", COORDINATOR,
                     "coordinator init", COORDINATOR,
                     "coordinator join", COORDINATOR,
-                    "home", List.of("--download-backend=no"),
+                    "home", HOME,
                     "worker",
-                            List.of(
-                                    "--codec=F32,Q8",
-                                    "--download-backend=no",
-                                    "--drain-timeout=2m",
-                                    "--expert-layout=cache",
-                                    "--expose-without-encryption",
-                                    "--llama=/llama",
-                                    "--metrics=127.0.0.1:9100",
-                                    "--owner=commons",
-                                    "--port-mapping",
-                                    "--relay=always",
-                                    "--timeout-factor=3"));
+                            Stream.concat(
+                                            HOME.stream(),
+                                            Stream.of(
+                                                    "--codec=F32,Q8",
+                                                    "--drain-timeout=2m",
+                                                    "--expert-layout=cache",
+                                                    "--expose-without-encryption",
+                                                    "--llama=/llama",
+                                                    "--metrics=127.0.0.1:9100",
+                                                    "--owner=commons",
+                                                    "--port-mapping",
+                                                    "--relay=always",
+                                                    "--timeout-factor=3"))
+                                    .toList());
 
     static final List<State> COORDINATOR_STATE =
             List.of(
@@ -127,6 +138,7 @@ final class OptionTable {
                     "--ca",
                     "--config",
                     "--data",
+                    "--engine-ports",
                     "--exit-with-parent",
                     "--for-home",
                     "--join",

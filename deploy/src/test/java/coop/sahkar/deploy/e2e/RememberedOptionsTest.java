@@ -126,6 +126,34 @@ class RememberedOptionsTest {
     }
 
     @Test
+    void anEnginesKeyIsRememberedUntilItsAddressChanges() throws IOException {
+        environment = Map.of("SAHKAR_ENGINE_KEY", "secret");
+        start("worker", "--engine=a.test", "--engine-slots=2");
+        environment = Map.of();
+        assertThat(value(start("worker"), "--engine-key")).isEqualTo("secret");
+        assertThat(value(start("home", "--engine=a.test"), "--engine-key")).isEqualTo("secret");
+        assertThat(notes).noneMatch(note -> note.contains("secret"));
+
+        start("worker", "--engine=b.test");
+        assertThat(OptionsFile.read(folder)).isEqualTo(Map.of("engine", "b.test"));
+    }
+
+    @Test
+    void joiningSavesTheEngineForTheStartThatFollows() {
+        InProcessCli.Run run =
+                InProcessCli.run(
+                        Map.of("SAHKAR_ENGINE_KEY", "secret"),
+                        "worker",
+                        "--join-only",
+                        "--engine=a.test",
+                        "--relay=always",
+                        "--data=" + folder);
+        assertThat(run.err()).contains("valid").doesNotContain("secret");
+        assertThat(OptionsFile.read(folder.resolve("worker")))
+                .isEqualTo(Map.of("engine", "a.test", "engine-key", "secret"));
+    }
+
+    @Test
     void aRelativePathKeepsItsMeaningInAnotherWorkingFolder() throws IOException {
         start("coordinator", "--backup=here");
         assertThat(value(start("coordinator"), "--backup"))
@@ -180,11 +208,18 @@ class RememberedOptionsTest {
         "coordinator --no-cors --timeout-factor 0, takes a number",
         "worker --unset join, is not remembered",
         "worker --relay always --drain-timeout=-1, drain-timeout",
+        "worker --engine ftp://engine.test, must start with http",
+        "worker --engine me:secret@engine.test, must not hold a user or password",
+        "worker --engine engine.test --engine-key secret, Set SAHKAR_ENGINE_KEY",
+        "worker --engine engine.test --engine-key-file secret, does not exist",
+        "worker --engine engine.test --engine-slots 0, from 1 to",
+        "worker --engine engine.test --engine-model a=, takes two names",
+        "home --engine-slots 2, needs an engine",
         "home --unset nonsense, has no option --nonsense"
     })
     void aBadCommandLineIsExplainedAndSavesNothing(String line, String message) {
         InProcessCli.Run run = InProcessCli.run(Map.of(), (line + " --data " + folder).split(" "));
-        assertThat(run.err()).contains(message);
+        assertThat(run.err()).contains(message).doesNotContain("secret");
         assertThat(folder).isEmptyDirectory();
     }
 }

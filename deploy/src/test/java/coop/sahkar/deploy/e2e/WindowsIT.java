@@ -398,6 +398,8 @@ class WindowsIT {
                 "stty cols 500; exec '%s' pwsh -NoProfile -File %s"
                         .formatted(wine.resolve("windows"), script(".ps1", line));
         return pc.start(
+                "env",
+                "SAHKAR_ENGINE_PORTS=0",
                 "sh",
                 "-c",
                 "[ -p \"$1\" ] || mkfifo \"$1\"; exec script -qec \"$0\" /dev/null <>\"$1\"",

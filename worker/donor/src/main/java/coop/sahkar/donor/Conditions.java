@@ -46,6 +46,7 @@ final class Conditions {
     private Optional<ZonedDateTime> hoursChangeAt = Optional.empty();
     private long sampledAtMillis = NEVER;
     private long computedAtMillis = NEVER;
+    private long engineUsedAtMillis = NEVER;
     private long inUseAtMillis = NEVER;
     private int busySamples;
     private boolean onBattery;
@@ -67,6 +68,11 @@ final class Conditions {
     /** Records that the worker has just computed, so that GPU load may be its own. */
     void onComputed(long monotonicMillis) {
         computedAtMillis = monotonicMillis;
+    }
+
+    /** Records that the worker uses an external engine, so that any load may be the engine's. */
+    void onEngineUsed(long monotonicMillis) {
+        engineUsedAtMillis = monotonicMillis;
     }
 
     /** True if the worker has computed nothing for {@link #IDLE_MILLIS}. */
@@ -211,7 +217,8 @@ final class Conditions {
                 sensors.otherCpuLoad() > BUSY_LOAD
                         || (nowMillis - computedAtMillis > OWN_GPU_LOAD_MILLIS
                                 && gpuLoad.orElse(0) > BUSY_LOAD);
-        busySamples = busy ? busySamples + 1 : 0;
+        boolean byEngine = nowMillis - engineUsedAtMillis <= OWN_GPU_LOAD_MILLIS;
+        busySamples = busy && !byEngine ? busySamples + 1 : 0;
         if (busySamples >= BUSY_SAMPLES) {
             inUseAtMillis = nowMillis;
         }

@@ -129,6 +129,20 @@ public final class Controls {
                 .toList();
     }
 
+    /** Names the limits that are set but do not apply to an external engine; empty if none. */
+    public Optional<String> unusedWithEngine() {
+        List<String> unused =
+                Stream.of(Limit.values())
+                        .filter(limit -> isSet(limit) && !limit.appliesToEngine())
+                        .map(limit -> "--" + limit.key())
+                        .toList();
+        return unused.isEmpty()
+                ? Optional.empty()
+                : Optional.of(
+                        "Not used while the worker lends an engine: %s. Limit the engine in its own settings, or return to layers with --engine off."
+                                .formatted(String.join(", ", unused)));
+    }
+
     /** Returns the names of the pool's models that the machine takes, or of the others. */
     public List<String> modelNames(PoolNotice pool, boolean allowed) {
         ModelFilter filter = ModelFilters.of(modelTerms());

@@ -81,6 +81,15 @@ public enum Limit {
         };
     }
 
+    /** False if it concerns layers, which a worker with an external engine does not hold. */
+    public boolean appliesToEngine() {
+        return switch (this) {
+            case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, CACHE_DISK, UNLOAD_IDLE ->
+                    false;
+            default -> true;
+        };
+    }
+
     /** True if a running worker must reload its layers to apply a change. */
     boolean needsRestart() {
         return switch (this) {

@@ -23,6 +23,8 @@ public final class Problems {
         LINE,
         SHARD,
         GPU,
+        /** The external engine serves no model. */
+        ENGINE,
         /** The pool has found wrong results. */
         QUARANTINE,
         CONTROLS,

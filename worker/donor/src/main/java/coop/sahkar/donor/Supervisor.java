@@ -92,6 +92,9 @@ public final class Supervisor implements AutoCloseable {
         /** The models and layers that it serves, as a line for the donor; empty if none. */
         String layers();
 
+        /** The external engine that it lends instead of layers, also during a pause. */
+        Optional<LentEngine> engine();
+
         /** The tokens that it has computed since this process started. */
         long tokens();
 
@@ -120,10 +123,11 @@ public final class Supervisor implements AutoCloseable {
             Contribution given,
             Controls controls,
             PoolNotice notice,
-            String layers) {
+            String layers,
+            Optional<LentEngine> engine) {
         /** Creates the status of a worker that knows nothing about its pool yet. */
         public Status(String activity, Contribution given, Controls controls) {
-            this(activity, given, controls, PoolNotice.getDefaultInstance(), "");
+            this(activity, given, controls, PoolNotice.getDefaultInstance(), "", Optional.empty());
         }
     }
 
@@ -295,6 +299,7 @@ public final class Supervisor implements AutoCloseable {
     private void apply(boolean restart) throws WorkerException, InterruptedException {
         ZonedDateTime now = time.now().atZone(zone.get());
         count(now);
+        worker.engine().filter(_ -> running).ifPresent(this::attributeLoad);
         boolean upgrading =
                 upgrade.tick(
                         new Release(worker.notice().getSoftware()),
@@ -324,6 +329,7 @@ public final class Supervisor implements AutoCloseable {
             saveContribution();
             problems.resolve(Problems.Kind.CONNECTION);
             problems.resolve(Problems.Kind.SHARD);
+            problems.resolve(Problems.Kind.ENGINE);
         }
         if (!next.equals(pause)) {
             pause = next;
@@ -342,6 +348,16 @@ public final class Supervisor implements AutoCloseable {
             worker.announceStop(conditions.secondsUntilHoursEnd(now));
             worker.announceTerms(conditions.terms(now));
             beginHandoverIfDue(now);
+        }
+    }
+
+    /**
+     * An engine is another program, but its load is the pool's while it has sessions, and while the
+     * worker tests a model.
+     */
+    private void attributeLoad(LentEngine engine) {
+        if (engine.status().sessions() > 0 || engine.isTesting()) {
+            conditions.onEngineUsed(time.monotonicMillis());
         }
     }
 
@@ -384,6 +400,7 @@ public final class Supervisor implements AutoCloseable {
         long bytes = worker.trafficBytes();
         if (tokens > countedTokens) {
             conditions.onComputed(time.monotonicMillis());
+            worker.engine().ifPresent(_ -> conditions.onEngineUsed(time.monotonicMillis()));
         }
         if (now.toLocalDate().isAfter(given.day())) {
             worker.writes().reset(WriteBudget.Written.NOTHING);
@@ -439,7 +456,8 @@ public final class Supervisor implements AutoCloseable {
                         given,
                         controls,
                         shown.build(),
-                        worker.layers());
+                        worker.layers(),
+                        worker.engine());
         saveState(
                 new WorkerState(
                         pause,
@@ -447,7 +465,8 @@ public final class Supervisor implements AutoCloseable {
                         problems.current(),
                         warning,
                         worker.isAttached(),
-                        notice.getModelsList()));
+                        notice.getModelsList(),
+                        status.engine().map(LentEngine::lines).orElse(List.of())));
         if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
             saveContribution();
         }
@@ -534,6 +553,9 @@ public final class Supervisor implements AutoCloseable {
                         lasting,
                         "",
                         false,
-                        status.notice().getModelsList()));
+                        status.notice().getModelsList(),
+                        status.engine()
+                                .map(lent -> new LentEngine(lent.url(), LentEngine.UNKNOWN).lines())
+                                .orElse(List.of())));
     }
 }

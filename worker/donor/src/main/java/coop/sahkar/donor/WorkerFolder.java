@@ -152,6 +152,14 @@ public record WorkerFolder(Path path) {
         return state().map(WorkerState::poolModels).orElse(List.of());
     }
 
+    /** Describes the engine that the worker lends, or last lent; empty if it serves layers. */
+    public List<String> engine() {
+        // A worker that was killed leaves its last models behind.
+        return state().map(WorkerState::engine).orElse(List.of()).stream()
+                .limit(workerPid().isPresent() ? Long.MAX_VALUE : 1)
+                .toList();
+    }
+
     private Optional<WorkerState> state() {
         try {
             return WorkerState.read(path);

@@ -20,6 +20,7 @@ import java.util.stream.Stream;
  * @param pauseWarning which models are down while it is paused; empty if none
  * @param attached whether a coordinator has admitted it
  * @param poolModels the ids of the pool's models when it was last attached; empty if unknown
+ * @param engine the {@linkplain LentEngine#lines description} of its engine; empty if it has none
  */
 public record WorkerState(
         Pause pause,
@@ -27,7 +28,8 @@ public record WorkerState(
         Map<Problems.Kind, String> problems,
         String pauseWarning,
         boolean attached,
-        List<String> poolModels) {
+        List<String> poolModels,
+        List<String> engine) {
     private static final String FILE = "state";
 
     /** True if one of the donor's limits, or their own pause, is the reason. */
@@ -57,7 +59,8 @@ public record WorkerState(
                             Boolean.parseBoolean(values.get("attached")),
                             Stream.of(values.getOrDefault("pool-models", "").split(" "))
                                     .filter(id -> !id.isEmpty())
-                                    .toList());
+                                    .toList(),
+                            values.getOrDefault("engine", "").lines().toList());
                 });
     }
 
@@ -75,6 +78,8 @@ public record WorkerState(
                                 Boolean.toString(attached),
                                 "pool-models",
                                 String.join(" ", poolModels),
+                                "engine",
+                                String.join("\n", engine),
                                 "applied-pause",
                                 Long.toString(appliedPause.toEpochMilli())));
         problems.forEach((kind, message) -> values.put(key(kind), message));

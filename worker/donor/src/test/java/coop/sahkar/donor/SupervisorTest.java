@@ -11,6 +11,7 @@ import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.agent.config.MemoryUse;
 import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.external.EngineStatus;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -62,6 +63,7 @@ class SupervisorTest {
         long tokens;
         long bytes;
         final WriteBudget writes = new WriteBudget();
+        Optional<LentEngine> engine = Optional.empty();
         boolean moved;
         boolean unloadedChats;
         Health health = Health.PENDING;
@@ -134,7 +136,12 @@ class SupervisorTest {
 
         @Override
         public String layers() {
-            return runningWith == null ? "" : "layers 0 to 3";
+            return runningWith == null || engine.isPresent() ? "" : "layers 0 to 3";
+        }
+
+        @Override
+        public Optional<LentEngine> engine() {
+            return engine;
         }
 
         @Override
@@ -426,6 +433,34 @@ class SupervisorTest {
             worker.tokens += 50;
             assertThat(after(SAMPLE)).isEqualTo("Serving");
         }
+    }
+
+    @Test
+    void anEnginesLoadPausesItOnlyWithoutThePoolsRequests() throws Exception {
+        set(Limit.WHEN_IDLE, "1m");
+        machine.cpu = 1;
+        machine.gpu = 1;
+        worker.engine = engineWithSessions(1);
+        for (int i = 0; i < 10 * Conditions.BUSY_SAMPLES; i++) {
+            assertThat(after(SAMPLE)).isEqualTo("Serving");
+        }
+        assertThat(WorkerState.read(folder).orElseThrow().engine())
+                .hasSize(2)
+                .startsWith("Engine: Ollama at http://engine.test");
+
+        worker.engine = engineWithSessions(0);
+        for (int i = 0; i < 2 * Conditions.BUSY_SAMPLES; i++) {
+            after(SAMPLE);
+        }
+        assertThat(after(SAMPLE)).startsWith("Paused");
+    }
+
+    private static Optional<LentEngine> engineWithSessions(int sessions) {
+        EngineStatus.Model model = new EngineStatus.Model("tiny", "tiny@1", false, 512, 1, "");
+        return Optional.of(
+                new LentEngine(
+                        "http://engine.test",
+                        new EngineStatus("Ollama", "", List.of(model), sessions, 0)));
     }
 
     @Test
@@ -865,7 +900,8 @@ class SupervisorTest {
     void theSavedCauseOfAPauseDecidesOrElseAnOlderWorkersMessage() throws Exception {
         for (Pause.Cause cause : Pause.Cause.values()) {
             Pause reworded = new Pause(cause, "Other words");
-            new WorkerState(reworded, Instant.EPOCH, Map.of(), "", false, List.of()).write(folder);
+            new WorkerState(reworded, Instant.EPOCH, Map.of(), "", false, List.of(), List.of())
+                    .write(folder);
             assertThat(WorkerState.read(folder).orElseThrow().pause()).isEqualTo(reworded);
         }
         Map<String, Pause.Cause> older =
@@ -887,6 +923,7 @@ class SupervisorTest {
                         Map.of(Problems.Kind.CONNECTION, "No route"),
                         "",
                         false,
+                        List.of(),
                         List.of())
                 .write(folder);
         assertThatThrownBy(new WorkerFolder(folder)::awaitAttached)

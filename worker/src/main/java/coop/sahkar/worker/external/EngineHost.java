@@ -358,7 +358,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
 
     private EngineStatus.Model status(EngineModel model, Match match) {
         Failure failure = failures.get(model);
-        String waiting = failure == null ? "The worker is testing it." : failure.problem;
+        String waiting = failure == null ? EngineStatus.TESTING : failure.problem;
         return attachment(model)
                 .map(one ->
                         new EngineStatus.Model(

@@ -11,6 +11,8 @@ import java.util.List;
  */
 public record EngineStatus(
         String product, String problem, List<Model> models, int sessions, long tokens) {
+    /** The {@link Model#problem} of a model that is expected to serve soon. */
+    public static final String TESTING = "The worker is testing it.";
 
     /**
      * One of the engine's models.

@@ -5,6 +5,7 @@ import coop.sahkar.base.Release;
 import coop.sahkar.donor.AutoUpgrade;
 import coop.sahkar.donor.Contribution;
 import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.LentEngine;
 import coop.sahkar.donor.Limit;
 import coop.sahkar.donor.Problems;
 import coop.sahkar.donor.Schedule;
@@ -88,7 +89,7 @@ final class PageHtml {
             Function<Limit, String> typed,
             Map<Limit, String> errors,
             Controls saved,
-            PoolNotice notice) {
+            Supervisor.Status status) {
         StringBuilder fields = new StringBuilder();
         for (Limit limit : Limit.values()) {
             String note =
@@ -96,6 +97,9 @@ final class PageHtml {
                             ? "Now: " + saved.describe(limit)
                             : "Default: %s. Example: %s"
                                     .formatted(limit.byDefault(), limit.example());
+            if (status.engine().isPresent() && !limit.appliesToEngine()) {
+                note = "Not used while the worker lends an engine";
+            }
             fields.append(
                     """
                     <div class="limit"><label for="%1$s">%2$s</label><div>
@@ -139,7 +143,7 @@ final class PageHtml {
                 </main>
                 """
                         .formatted(
-                                HistoryHtml.of(notice.getHistory()) + week(saved),
+                                HistoryHtml.of(status.notice().getHistory()) + week(saved),
                                 introduction,
                                 fields));
     }
@@ -180,6 +184,9 @@ final class PageHtml {
                         : notice.getOutage();
         return paragraph("", notice.getPoolName().isEmpty() ? "" : "Pool: " + notice.getPoolName())
                 + paragraph("", status.layers().isEmpty() ? "" : "Model: " + status.layers())
+                + status.engine().map(LentEngine::lines).orElse(List.of()).stream()
+                        .map(line -> paragraph("", line))
+                        .collect(Collectors.joining())
                 + paragraph("", notice.getActivity())
                 + paragraph(
                         "",

@@ -155,10 +155,7 @@ public final class WorkerPage implements AutoCloseable {
                                 exchange,
                                 200,
                                 PageHtml.page(
-                                        controls()::text,
-                                        Map.of(),
-                                        controls(),
-                                        status.get().notice()));
+                                        controls()::text, Map.of(), controls(), status.get()));
                 case "GET status" ->
                         send(
                                 exchange,
@@ -221,7 +218,7 @@ public final class WorkerPage implements AutoCloseable {
                             limit -> form.getOrDefault(limit.key(), ""),
                             errors,
                             controls(),
-                            status.get().notice()));
+                            status.get()));
         }
     }
 

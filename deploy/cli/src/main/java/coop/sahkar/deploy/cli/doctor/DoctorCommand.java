@@ -24,6 +24,7 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.donor.Problems;
+import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.donor.WorkerState;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupRequest;
@@ -76,7 +77,7 @@ public final class DoctorCommand extends Subcommand {
             names = "--speed-report",
             negatable = true,
             description =
-                    "End with a hardware report for a bug: cards, drivers, the worker's backend, self-test and memory, and measured speeds. It has no names or addresses, and takes a few seconds. Default: if this machine has a worker. Not part of --json.")
+                    "End with a hardware report for a bug: cards, drivers, the worker's backend, self-test and memory, and measured speeds. It has no names or addresses, and takes a few seconds. Default: if this machine has a worker that serves layers. Not part of --json.")
     private @Nullable Boolean speedReport;
 
     @Option(
@@ -125,13 +126,16 @@ public final class DoctorCommand extends Subcommand {
         snapshot.pool()
                 .ifPresent(pool ->
                         StatusReport.checkedLayers(pool).forEach(line -> lines.add(line + ".")));
+        lines.addAll(engineLines());
         lines.add("This is sahkar %s.".formatted(snapshot.software()));
         output.print(
                 out(),
                 () -> findings.stream().map(Finding::fields).toList(),
                 () -> String.join(System.lineSeparator(), lines));
         if (!output.isJson()
-                && (speedReport == null ? !snapshot.workerId().isEmpty() : speedReport)) {
+                && (speedReport == null
+                        ? !snapshot.workerId().isEmpty() && engineLines().isEmpty()
+                        : speedReport)) {
             out().println();
             BugReport.print(
                     dataFolder().resolve("worker"),
@@ -188,10 +192,24 @@ public final class DoctorCommand extends Subcommand {
         }
     }
 
+    private List<String> engineLines() {
+        try {
+            return new WorkerFolder(dataFolder().resolve("worker")).engine();
+        } catch (CommandFailure _) {
+            return List.of(); // workerProblems reports an unreadable state.
+        }
+    }
+
     private static Finding workerFinding(Problems.Kind kind, String message) {
         Map<String, Object> values = Map.of("reason", message.replaceFirst("[.?]$", ""));
         return switch (kind) {
             case STOPPED -> Finding.of(Urgency.NOW, FindingType.WORKER_PROBLEM, values);
+            case ENGINE ->
+                    Finding.of(
+                            Urgency.SOON,
+                            FindingType.WORKER_PROBLEM,
+                            "correct that, or serve layers instead with sahkar worker --engine off",
+                            values);
             case UNMATCHED_MODELS ->
                     Finding.of(
                             Urgency.LATER,

@@ -5,16 +5,12 @@ import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Settings;
-import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.deploy.cli.support.StartQuestion;
 import coop.sahkar.donor.install.BetterBackend;
 import coop.sahkar.donor.install.GpuDrivers;
-import coop.sahkar.donor.service.AutomaticStart;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.llama.binding.DownloadedRelease;
-import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.InputStreamReader;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -32,11 +28,6 @@ import picocli.CommandLine.Spec;
  * unasked.
  */
 public final class BackendOffer {
-    /** A start in a terminal that nobody watches goes on after this time. */
-    private static final long MAX_WAIT_MILLIS = 120_000;
-
-    private static final long POLL_MILLIS = 100;
-
     @Spec(Spec.Target.MIXEE)
     private CommandSpec spec = CommandSpec.create();
 
@@ -85,6 +76,17 @@ public final class BackendOffer {
         BetterBackend.find(home, drivers, backends).map(BetterBackend::notice).ifPresent(note);
     }
 
+    /** For a worker with an external engine, which needs only llama.cpp's tokenizer. */
+    public void runIfRequired(Consumer<String> note) throws InterruptedException {
+        Path home = SahkarHome.folderOrNull();
+        if (home != null
+                && BetterBackend.find(home, GpuDrivers.detect(), List.of("cpu"))
+                        .filter(BetterBackend::required)
+                        .isPresent()) {
+            run(false, note);
+        }
+    }
+
     private String configuredBackend() {
         return spec.defaultValueProvider() instanceof Settings settings
                 ? settings.value("llama.backend").orElse("auto").toLowerCase(Locale.ROOT)
@@ -94,29 +96,15 @@ public final class BackendOffer {
     private boolean ask(BetterBackend better, Path home, Consumer<String> note)
             throws IOException, InterruptedException {
         Path declined = DownloadedRelease.of(home).root().resolve("declined-" + better.backend());
-        if (better.required()
-                || Files.exists(declined)
-                || !StandardStreams.isStdinTerminal()
-                || !StandardStreams.isStderrTerminal()
-                || AutomaticStart.isCurrent(spec.name())) {
+        if (better.required() || Files.exists(declined) || !StartQuestion.isPossible(spec.name())) {
             return better.required();
         }
-        note.accept(better.question() + " [Y/n]");
-        for (long waited = 0; System.in.available() == 0; waited += POLL_MILLIS) {
-            if (waited >= MAX_WAIT_MILLIS) {
-                return false;
-            }
-            Thread.sleep(POLL_MILLIS);
-        }
-        String reply =
-                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
-                        .readLine();
-        boolean accepted = reply != null && reply.strip().matches("(?i)(y.*)?");
-        if (!accepted) {
+        Optional<Boolean> reply = StartQuestion.ask(better.question(), note);
+        if (!reply.orElse(true)) {
             Files.createDirectories(declined.getParent());
             Files.write(declined, new byte[0]);
         }
-        return accepted;
+        return reply.orElse(false);
     }
 
     /** In a process of its own, since its test loads every GPU backend for good. */

@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.worker.ExternalEngineOptions;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
 import coop.sahkar.donor.Programs;
 import coop.sahkar.donor.WorkerFolder;
@@ -20,6 +21,7 @@ import coop.sahkar.donor.service.ServiceManager;
 import coop.sahkar.donor.service.Systemd;
 import coop.sahkar.donor.service.WindowsStartup;
 import coop.sahkar.proto.files.DurableFiles;
+import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.worker.agent.WorkerDrain;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -29,6 +31,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -160,9 +163,7 @@ public final class ServiceCommand extends Subcommand {
 
     private int install(ServiceManager manager, CommandSpec wrapped)
             throws IOException, InterruptedException {
-        if (command.equals("worker")) { // The drain timeout may be a remembered one.
-            var _ = SavedOptions.load(wrapped, workerFolder(wrapped).path(), this::note);
-        }
+        loadSavedOptions(wrapped);
         Path launcher =
                 DonorInstallation.current()
                         .map(DonorInstallation::stableLauncher)
@@ -198,6 +199,32 @@ public final class ServiceCommand extends Subcommand {
         lines.forEach(out()::println);
         out().flush();
         return ExitCode.OK;
+    }
+
+    /**
+     * The drain timeout may be a remembered one. An engine's key is saved now, because the service
+     * does not get this environment.
+     */
+    private void loadSavedOptions(CommandSpec wrapped) throws IOException {
+        for (CommandSpec mixin : wrapped.mixins().values()) {
+            if (mixin.userObject() instanceof ExternalEngineOptions engine) {
+                Path folder = workerFolder(wrapped).path();
+                SavedOptions saved = SavedOptions.load(wrapped, folder, this::note, children());
+                if (engine.resolve().isPresent()) {
+                    PrivateFiles.folder(folder);
+                    engine.save(saved);
+                }
+            }
+        }
+    }
+
+    /** The commands whose options {@code home} may unset too. */
+    private Class<?>[] children() {
+        return Stream.of("coordinator", "worker")
+                .filter(_ -> command.equals("home"))
+                .map(name -> Objects.requireNonNull(rootCommand().subcommands().get(name)))
+                .map(child -> child.getCommandSpec().userObject().getClass())
+                .toArray(Class<?>[]::new);
     }
 
     /**

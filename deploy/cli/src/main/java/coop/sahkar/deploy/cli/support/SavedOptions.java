@@ -287,8 +287,13 @@ public final class SavedOptions {
 
     /** Remembers a flag as if it had been given, or forgets it. */
     public void setFlag(String name, boolean on) {
+        set(name, on ? TRUE : null);
+    }
+
+    /** Remembers a value as if it had been given; null forgets it. */
+    public void set(String name, @Nullable String text) {
         given.remove(name.substring(2));
-        saved.compute(name.substring(2), (_, _) -> on ? TRUE : null);
+        saved.compute(name.substring(2), (_, _) -> text);
     }
 
     /**
@@ -308,5 +313,12 @@ public final class SavedOptions {
     /** Saves the options for later starts; call it once they have proved usable. */
     public void save() {
         OptionsFile.write(folder, saved);
+    }
+
+    /** Saves only the options with these names. */
+    public void save(List<String> names) {
+        SortedMap<String, String> options = OptionsFile.read(folder);
+        names.forEach(name -> options.compute(name.substring(2), (key, _) -> saved.get(key)));
+        OptionsFile.write(folder, options);
     }
 }

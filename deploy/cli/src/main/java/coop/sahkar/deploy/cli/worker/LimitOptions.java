@@ -254,6 +254,12 @@ public final class LimitOptions {
                                 || spec.commandLine().getParseResult().hasMatchedOption(option));
     }
 
+    /** True if the command line has a limit that only a worker with layers obeys. */
+    boolean hasLayerOption() {
+        return Stream.of(Limit.values())
+                .anyMatch(limit -> !limit.appliesToEngine() && isOnCommandLine(limit));
+    }
+
     /** Applies the options on the command line. */
     public Controls applyTo(Controls saved) {
         Controls controls = saved;

@@ -47,7 +47,12 @@ public final class LimitsCommand extends Subcommand {
     public Integer call() {
         WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
         Controls controls = folder.update(limits::applyTo);
-        output.print(out(), () -> fields(controls), () -> table(controls));
+        List<String> engine = folder.engine();
+        output.print(out(), () -> fields(controls), () -> table(controls, !engine.isEmpty()));
+        if (!engine.isEmpty()) {
+            engine.forEach(this::note);
+            controls.unusedWithEngine().ifPresent(this::note);
+        }
         List<String> poolModels = folder.poolModels();
         controls.unmatchedModels(poolModels).forEach(this::note);
         if (poolModels.isEmpty()
@@ -75,8 +80,9 @@ public final class LimitsCommand extends Subcommand {
         return fields;
     }
 
-    private static String table(Controls controls) {
+    private static String table(Controls controls, boolean lendsEngine) {
         return Stream.of(Limit.values())
+                .filter(limit -> !lendsEngine || limit.appliesToEngine() || controls.isSet(limit))
                 .map(limit ->
                         "%-18s %s%s%n"
                                 .formatted(

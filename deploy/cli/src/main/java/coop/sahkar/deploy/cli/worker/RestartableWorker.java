@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.LentEngine;
 import coop.sahkar.donor.Supervisor;
 import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.model.store.piece.ShardKey;
@@ -56,6 +57,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private final WorkerConsole console;
     private final Time time;
     private final boolean encrypted;
+    private final Optional<String> engineUrl;
     private final WriteBudget writes = new WriteBudget();
     private final Map<ShardKey, Long> countedRows = new HashMap<>();
     private volatile WorkerIdentity identity;
@@ -65,6 +67,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private long checkedAtMillis;
     private boolean gpuDenied = Machine.isGpuAccessDenied();
     private long tokens;
+    private long countedEngineTokens;
     private PoolNotice lastNotice = PoolNotice.getDefaultInstance();
     private long earlierTrafficBytes;
 
@@ -83,6 +86,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
             throws WorkerException, IOException {
         this.folder = first.data();
         this.options = options;
+        this.engineUrl = first.engine().map(engine -> engine.address().toString());
         this.listenAddress = listenAddress;
         this.console = console;
         this.time = time;
@@ -150,6 +154,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
             running.close();
             earlierTrafficBytes += running.trafficBytes();
             countedRows.clear();
+            countedEngineTokens = 0;
             node = null;
             console.onStopped();
         }
@@ -168,7 +173,9 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
 
     @Override
     public Health health() {
-        return health(shards(), isAttached(), console.wasRefused());
+        return isAttached() && engine().filter(LentEngine::isServing).isPresent()
+                ? Health.SERVING
+                : health(shards(), isAttached(), console.wasRefused());
     }
 
     static Health health(List<ShardStatus> shards, boolean attached, boolean refused) {
@@ -259,6 +266,13 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
                 .collect(Collectors.joining(", "));
     }
 
+    @Override
+    public Optional<LentEngine> engine() {
+        return engineUrl.map(url ->
+                new LentEngine(
+                        url, node().flatMap(WorkerNode::engineStatus).orElse(LentEngine.UNKNOWN)));
+    }
+
     private List<ShardStatus> shards() {
         return node().map(WorkerNode::shards).orElse(List.of());
     }
@@ -273,6 +287,9 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
             tokens += rows >= counted ? rows - counted : rows; // fewer after a reload
             countedRows.put(shard.key(), rows);
         }
+        long engineTokens = engine().map(lent -> lent.status().tokens()).orElse(0L);
+        tokens += Math.max(0, engineTokens - countedEngineTokens);
+        countedEngineTokens = engineTokens;
         return tokens;
     }
 
@@ -293,6 +310,10 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
 
     @Override
     public String activity() {
+        Optional<LentEngine> engine = engine();
+        if (engine.isPresent() && isAttached()) {
+            return engine.get().activity();
+        }
         return servingActivity()
                 + prefetchActivity(node().map(WorkerNode::prefetches).orElse(List.of()));
     }

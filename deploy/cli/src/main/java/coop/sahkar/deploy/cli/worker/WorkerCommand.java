@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.base.Release;
+import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
@@ -28,6 +29,7 @@ import coop.sahkar.deploy.cli.support.Remembered;
 import coop.sahkar.deploy.cli.support.Remembered.Store;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.SavedOptions;
+import coop.sahkar.deploy.cli.support.StartQuestion;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
@@ -45,6 +47,7 @@ import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.donor.install.DonorInstallation;
 import coop.sahkar.donor.install.ScriptInstaller;
 import coop.sahkar.donor.page.WorkerPage;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
@@ -59,6 +62,7 @@ import coop.sahkar.worker.agent.config.WorkerIdentity;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import coop.sahkar.worker.agent.host.CrashMarker;
+import coop.sahkar.worker.external.EngineOptions;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Base64;
@@ -88,6 +92,7 @@ import picocli.CommandLine.Option;
             "Examples:",
             "  sahkar worker",
             "  sahkar worker --memory 8G --threads 4",
+            "  sahkar worker --engine http://localhost:11434",
             "  sahkar worker --hours 22:00-7:00 --when-idle 10m",
             "  sahkar worker --listen 192.168.1.20:7400 --join token-file",
             "  sahkar worker --llama /opt/llama.cpp/build/bin --gpu 20",
@@ -95,7 +100,7 @@ import picocli.CommandLine.Option;
             "Next steps: 'sahkar status' lists the worker; 'sahkar publish FILE.gguf' gives",
             "it a model to serve."
         })
-@CommonOptions("--join --memory --vram --gpu --hours --name")
+@CommonOptions("--join --memory --vram --gpu --engine --hours --name")
 public final class WorkerCommand extends Subcommand {
     private static final int POLL_MILLIS = 500;
     private static final int OWN_TOKEN_MINUTES = 10;
@@ -108,6 +113,7 @@ public final class WorkerCommand extends Subcommand {
     @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
     @Mixin private ExternalEngineOptions engine = new ExternalEngineOptions();
+    @Mixin private EngineOffer engineOffer = new EngineOffer();
 
     @Mixin
     @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
@@ -227,6 +233,7 @@ public final class WorkerCommand extends Subcommand {
     public Integer call() throws InterruptedException {
         WatchdogLink.connect();
         SavedOptions saved = loadOptions();
+        var _ = engine.resolve(); // before a join token is created
         NodeMembership membership = NodeMembership.load(data.path("worker"));
         Time time = timeouts.time();
         pool.withDataFolder(data.explicitFolder());
@@ -250,19 +257,18 @@ public final class WorkerCommand extends Subcommand {
             ParentMonitor.start();
         }
         WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
-        WorkerOptions options =
-                launch.options(
-                        folder.controls(limits::applyWithSettingsTo),
-                        joinOnly ? this::note : _ -> {});
+        Controls controls = folder.controls(limits::applyWithSettingsTo);
+        offerEngine(saved);
+        WorkerOptions options = launch.options(controls, joinOnly ? this::note : _ -> {});
         if (joinOnly) {
             note(WorkerJoin.join(options, time));
+            engine.save(saved);
             return ExitCode.OK;
         }
-        if (!exitWithParent && llama == null) {
-            backend.run(options.gpu().maxLayers() > 0, this::note);
-        }
+        offerBackend(options);
         WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
         console.setMachineName(options.machineName());
+        options.engine().ifPresent(lent -> console.setEngineUrl(lent.address().toString()));
         try (WorkerShutdown shutdown =
                 new WorkerShutdown(
                         drainSeconds,
@@ -293,6 +299,51 @@ public final class WorkerCommand extends Subcommand {
         return saved;
     }
 
+    /** Asks once whether to lend an engine that runs on this machine. */
+    private void offerEngine(SavedOptions saved) throws InterruptedException {
+        if (engine.isDecided()
+                || joinOnly
+                || exitWithParent
+                || llama != null
+                || limits.hasLayerOption()
+                || !StartQuestion.isPossible(command().name())) {
+            return;
+        }
+        EngineOffer.Found found = engineOffer.find().orElse(null);
+        if (found == null || isGuest()) {
+            return;
+        }
+        try {
+            StartQuestion.ask(found.question(), this::note)
+                    .map(yes -> yes ? found.address().toString() : ExternalEngineOptions.OFF)
+                    .ifPresent(value -> engine.choose(value, saved));
+        } catch (IOException e) {
+            note("The reply cannot be read (%s).".formatted(FileErrors.reason(e)));
+        }
+    }
+
+    /** False also if the role is unknown; the pool then refuses a guest's engine. */
+    private boolean isGuest() {
+        try {
+            return savedAccount()
+                    .flatMap(account -> account.http().get("/v1/account", OwnAccount.class).role())
+                    .equals(Optional.of("guest"));
+        } catch (CommandFailure _) {
+            return false;
+        }
+    }
+
+    private void offerBackend(WorkerOptions options) throws InterruptedException {
+        if (exitWithParent || llama != null) {
+            return;
+        }
+        if (options.engine().isPresent()) {
+            backend.runIfRequired(this::note);
+        } else {
+            backend.run(options.gpu().maxLayers() > 0, this::note);
+        }
+    }
+
     private static void halt(WorkerFolder folder) {
         new CrashMarker(folder.path()).delete();
         Runtime.getRuntime().halt(ExitCode.OK);
@@ -318,6 +369,7 @@ public final class WorkerCommand extends Subcommand {
             WatchdogLink.report(Event.STARTED, folder.path().toAbsolutePath().toString());
             Controls controls = folder.update(limits::applyWithSettingsTo);
             describeLimits(controls).ifPresent(this::note);
+            options.engine().flatMap(_ -> controls.unusedWithEngine()).ifPresent(this::note);
             Supervisor supervisor =
                     lifetime.add(
                             new Supervisor(
@@ -619,7 +671,6 @@ public final class WorkerCommand extends Subcommand {
                                                 ? bind.advertised().host()
                                                 : current.advertised().getFirst())
                                 .library(llama)
-                                .engine(engine.resolve().orElse(null))
                                 .gpu(
                                         controls.gpu()
                                                 .onCards(controls.gpuCards())
@@ -640,11 +691,21 @@ public final class WorkerCommand extends Subcommand {
                                                         .orElse("")
                                                 : owner)
                                 .software(Release.current().name());
-                applyLimits(options, controls, machine, notes);
+                applyResources(options, controls, machine, notes);
                 return options.build();
             } catch (IllegalArgumentException e) {
                 throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
             }
+        }
+
+        private void applyResources(
+                WorkerOptions.Builder options,
+                Controls controls,
+                Machine machine,
+                Consumer<String> notes) {
+            Optional<EngineOptions> lent = engine.resolve();
+            options.engine(lent.orElse(null));
+            applyLimits(options, controls, machine, lent.isPresent() ? _ -> {} : notes);
         }
 
         private static void applyLimits(

@@ -11,6 +11,7 @@ import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.StatusLine;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.donor.LentEngine;
 import coop.sahkar.donor.Problems;
 import coop.sahkar.donor.Supervisor;
 import coop.sahkar.model.store.piece.ShardKey;
@@ -21,6 +22,7 @@ import coop.sahkar.worker.agent.config.WorkerDescriptor;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.external.EngineStatus;
 import java.time.InstantSource;
 import java.util.HashMap;
 import java.util.List;
@@ -62,11 +64,14 @@ final class WorkerConsole implements WorkerListener {
     private final Map<ShardKey, ShardPhase> lastPhases = new HashMap<>();
     private final Map<ShardKey, Progress> bars = new HashMap<>();
 
+    private final AtomicReference<List<String>> engineLines = new AtomicReference<>(List.of());
+
     /** The worker's advertised address. */
     private volatile String endpoint = "";
 
     private volatile String workerId = "";
     private volatile String machineName = "";
+    private volatile String engineUrl = "";
     private volatile boolean duplicate;
     private volatile boolean refused;
     private boolean serving;
@@ -107,6 +112,11 @@ final class WorkerConsole implements WorkerListener {
         machineName = name;
     }
 
+    /** Sets the address of the engine that the worker lends instead of memory. */
+    void setEngineUrl(String url) {
+        engineUrl = url;
+    }
+
     /** Prints a line for the donor. */
     void print(String line) {
         output.accept(line);
@@ -116,15 +126,39 @@ final class WorkerConsole implements WorkerListener {
     public void onReady(WorkerDescriptor self) {
         endpoint = self.endpoint();
         workerId = self.workerId();
+        String lent =
+                engineUrl.isEmpty()
+                        ? "%s and %d thread%s, computes with %s"
+                                .formatted(
+                                        ByteSizes.format(self.memoryBytes()),
+                                        self.threads(),
+                                        self.threads() == 1 ? "" : "s",
+                                        self.library())
+                        : "the engine at " + engineUrl;
         output.accept(
-                "Worker %s is ready at %s: lends %s and %d thread%s, computes with %s"
+                "Worker %s is ready at %s: lends %s"
                         .formatted(
                                 machineName.isEmpty() ? self.workerId() : machineName,
                                 self.endpoint(),
-                                ByteSizes.format(self.memoryBytes()),
-                                self.threads(),
-                                self.threads() == 1 ? "" : "s",
-                                self.library()));
+                                lent));
+    }
+
+    /** Prints the lines of the engine's description that have changed. */
+    @Override
+    public void onEngineChanged(EngineStatus status) {
+        LentEngine engine = new LentEngine(engineUrl, status);
+        engine.problem()
+                .ifPresentOrElse(
+                        problem -> {
+                            var _ = problems.record(Problems.Kind.ENGINE, problem);
+                        },
+                        () -> problems.resolve(Problems.Kind.ENGINE));
+        List<String> lines = engine.lines();
+        List<String> printed = engineLines.getAndSet(lines);
+        lines.stream()
+                .skip(status.product().isEmpty() ? 1 : 0) // onReady has printed the address
+                .filter(line -> !printed.contains(line))
+                .forEach(output);
     }
 
     @Override
@@ -271,7 +305,7 @@ final class WorkerConsole implements WorkerListener {
         }
         shards.forEach(this::showShard);
         boolean allServed = shards.stream().allMatch(shard -> shard.phase() == ShardPhase.SERVING);
-        serving = allServed && !shards.isEmpty();
+        serving = (allServed && !shards.isEmpty()) || status.engine().isPresent();
         if (allServed) {
             problems.resolve(Problems.Kind.SHARD);
         }
@@ -309,7 +343,10 @@ final class WorkerConsole implements WorkerListener {
                 .replaceFirst("(:|\\.)( .*)?$", "");
     }
 
-    /** True if the worker had shards at the last {@link #show}, and served all of them. */
+    /**
+     * True if the worker had shards at the last {@link #show}, and served all of them, or if it
+     * lends an engine.
+     */
     boolean isServing() {
         return serving;
     }
@@ -317,6 +354,7 @@ final class WorkerConsole implements WorkerListener {
     /** Forgets the shards of a worker that has stopped, and removes the status line. */
     void onStopped() {
         lastPhases.clear();
+        engineLines.set(List.of());
         List.copyOf(bars.keySet()).forEach(this::closeBar);
         statusLine.show("");
     }

@@ -154,6 +154,15 @@ final class Founder {
         }
     }
 
+    /** True if the pool has a published model, or does not respond. */
+    boolean hasModels() {
+        try {
+            return host().get("/health", Health.class).modelsPublished() > 0;
+        } catch (CommandFailure _) {
+            return true;
+        }
+    }
+
     /** True once the pool has a worker online. */
     boolean hasWorker() {
         try {

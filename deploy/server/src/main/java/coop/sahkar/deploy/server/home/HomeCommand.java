@@ -28,6 +28,7 @@ import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.UnsetOption;
+import coop.sahkar.deploy.cli.worker.ExternalEngineOptions;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
 import coop.sahkar.deploy.cli.worker.WorkerCommand;
 import coop.sahkar.deploy.server.coordinator.CoordinatorCommand;
@@ -40,11 +41,13 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
+import coop.sahkar.worker.external.EngineOptions;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -73,13 +76,14 @@ import picocli.CommandLine.TypeConversionException;
             "Examples:",
             "  sahkar home hf.co/HuggingFaceTB/SmolLM2-1.7B-Instruct-GGUF",
             "  sahkar home --memory 8G",
+            "  sahkar home --engine http://localhost:11434      offers Ollama's models",
             "  sahkar home --public asha.example.org            port 443 is forwarded to 7313",
             "  sahkar home --public 100.101.102.103             an address in a mesh VPN",
             "  sahkar home --public tunnel.example.org:40123 --tunnel proxy",
             "",
             "Next steps: 'sahkar doctor' says whether friends can reach the pool."
         })
-@CommonOptions("--memory --public --tunnel --no-worker")
+@CommonOptions("--memory --engine --public --tunnel --no-worker")
 public final class HomeCommand extends Subcommand {
     private static final long TICK_MILLIS = 1_000;
 
@@ -94,6 +98,7 @@ public final class HomeCommand extends Subcommand {
 
     @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
+    @Mixin private ExternalEngineOptions engine = new ExternalEngineOptions();
 
     @Mixin
     @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
@@ -196,13 +201,14 @@ public final class HomeCommand extends Subcommand {
         Path folder = data.path("coordinator");
         requireOwnFolder(folder);
         SavedOptions saved = loadOptions();
+        Optional<EngineOptions> lent = engine.resolve();
         Optional<HomeSettings> previous = HomeSettings.read(folder);
         HomeSettings settings = settings(folder);
         boolean invite =
                 previous.map(old -> !Objects.equals(old.publicAddress(), settings.publicAddress()))
                         .orElse(true);
         Founder founder = new Founder(data.path(""), settings, save(settings));
-        prepareWorker(settings, saved);
+        prepareWorker(settings, saved, lent.isPresent());
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
             // over.
@@ -220,6 +226,9 @@ public final class HomeCommand extends Subcommand {
             List<String> secrets = founder.signUp(accountName());
             if (!settings.prepared() && founder.applyHomeDefaults()) {
                 settings.asClosed(true).write(folder);
+            }
+            if (lent.isPresent() && settings.lends() && model.isEmpty() && !founder.hasModels()) {
+                pending.addModelsOf(lent.get().address());
             }
             pool.printBanner(secrets, invite || !secrets.isEmpty(), !pending.isDue());
             pool.supervise();
@@ -248,9 +257,7 @@ public final class HomeCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /**
-     * The options file is the worker's, since this command's one option in it is a worker's too.
-     */
+    /** The options file is the worker's, since this command's options in it are a worker's too. */
     private SavedOptions loadOptions() {
         SavedOptions saved =
                 SavedOptions.load(
@@ -260,6 +267,10 @@ public final class HomeCommand extends Subcommand {
                         CoordinatorCommand.class,
                         WorkerCommand.class);
         lend |= saved.isUnset("--no-worker");
+        lend |=
+                !noWorker
+                        && spec.commandLine().getParseResult().hasMatchedOption("--engine")
+                        && engine.resolve().isPresent();
         return saved;
     }
 
@@ -294,6 +305,14 @@ public final class HomeCommand extends Subcommand {
         List<String> arguments = new ArrayList<>(List.of("worker", "--exit-with-parent"));
         arguments.addAll(commonOptions());
         arguments.addAll(saved.unsetArguments(WorkerCommand.class));
+        // The worker reads neither home.engine nor the like from the settings file.
+        Map<String, String> remembered = OptionsFile.read(data.path("worker"));
+        saved.inForce(false)
+                .forEach((name, text) -> {
+                    if (name.startsWith("engine") && !text.equals(remembered.get(name))) {
+                        arguments.add("--%s=%s".formatted(name, text.replace('\n', ',')));
+                    }
+                });
         return new WorkerWatchdog(arguments, false, this::print);
     }
 
@@ -494,7 +513,7 @@ public final class HomeCommand extends Subcommand {
                 .toList();
     }
 
-    private void prepareWorker(HomeSettings settings, SavedOptions saved)
+    private void prepareWorker(HomeSettings settings, SavedOptions saved, boolean lendsEngine)
             throws InterruptedException {
         Controls controls =
                 new WorkerFolder(data.createFolder("worker")).update(limits::applyForChildTo);
@@ -503,7 +522,9 @@ public final class HomeCommand extends Subcommand {
         if (!known.all().isEmpty() && !known.all().contains(settings.loopback())) {
             known.save(List.of(settings.loopback())); // The port has changed.
         }
-        if (settings.lends()) {
+        if (settings.lends() && lendsEngine) {
+            backend.runIfRequired(this::note);
+        } else if (settings.lends()) {
             backend.run(controls.gpu().maxLayers() > 0, this::note);
         }
     }

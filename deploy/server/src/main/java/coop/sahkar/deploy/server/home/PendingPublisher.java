@@ -2,12 +2,21 @@ package coop.sahkar.deploy.server.home;
 
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.model.PendingModel;
+import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.worker.external.api.EngineAddress;
+import coop.sahkar.worker.external.api.EngineException;
+import coop.sahkar.worker.external.api.EngineModel;
+import coop.sahkar.worker.external.api.ExternalEngine;
 import java.io.File;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -22,6 +31,7 @@ final class PendingPublisher implements AutoCloseable {
     private final Path data;
     private final List<String> commonOptions;
     private final Consumer<String> output;
+    private final Deque<String> queued = new ArrayDeque<>();
     private @Nullable PendingModel model;
     private boolean due;
     private volatile @Nullable ChildCommand process;
@@ -55,6 +65,37 @@ final class PendingPublisher implements AutoCloseable {
         retry();
     }
 
+    /** Queues the GGUF files of an engine's models, and says what to type for the others. */
+    void addModelsOf(EngineAddress address) throws IOException, InterruptedException {
+        try (ExternalEngine engine = ExternalEngine.connect(address)) {
+            for (EngineModel listed : engine.models()) {
+                Optional<String> file = listed.file().filter(Files::isReadable).map(Path::toString);
+                if (file.isEmpty()) {
+                    output.accept(
+                            "%s names no GGUF file for %s that you can read. To offer that model, run 'sahkar publish hf.co/USER/REPO' with a GGUF repository of it."
+                                    .formatted(
+                                            engine.product(), TerminalText.escape(listed.name())));
+                } else if (!queued.contains(file.get())
+                        && (model == null || !model.reference().equals(file.get()))) {
+                    queued.add(file.get());
+                }
+            }
+        } catch (EngineException e) {
+            output.accept(
+                    "The engine's models were not added. %s Once it runs, restart this command, or use 'sahkar publish MODEL'."
+                            .formatted(e.getMessage()));
+        }
+        takeQueued();
+    }
+
+    private void takeQueued() throws IOException {
+        if (model == null && !queued.isEmpty()) {
+            model = new PendingModel(queued.remove(), 0, false);
+            model.write(data);
+            retry();
+        }
+    }
+
     /** True if {@link #start} should be called. */
     boolean isDue() {
         return due && process == null && model != null;
@@ -86,10 +127,11 @@ final class PendingPublisher implements AutoCloseable {
             output.accept(
                     "%s was removed, and is no longer being added.".formatted(model.reference()));
             model = null;
+            takeQueued();
         }
     }
 
-    /** Returns true once, when the model has been added. */
+    /** Returns true once, when the last model has been added. */
     boolean hasFinished() throws IOException, InterruptedException {
         ChildCommand running = process;
         if (running == null || running.isAlive() || model == null) {
@@ -102,6 +144,7 @@ final class PendingPublisher implements AutoCloseable {
         }
         boolean again =
                 (exitCode == ExitCode.FAILED || exitCode == ExitCode.UNREACHABLE)
+                        && queued.isEmpty()
                         && model.failures() + 1 < MAX_FAILURES
                         && PendingModel.read(data).isPresent();
         if (exitCode != ExitCode.OK && exitCode != ExitCode.MODEL_NOT_FOUND) {
@@ -117,8 +160,9 @@ final class PendingPublisher implements AutoCloseable {
         } else {
             model = null;
             PendingModel.delete(data);
+            takeQueued();
         }
-        return exitCode == ExitCode.OK;
+        return exitCode == ExitCode.OK && model == null;
     }
 
     @Override
