@@ -512,6 +512,9 @@ public final class ModelCopies implements AutoCloseable {
     }
 
     private static long bytesOf(ModelRecord model) {
+        if (!model.manifest().hasWeights()) {
+            return model.manifest().keyValueBytes();
+        }
         return model.manifest().fileBytes()
                 + model.manifest().separateMtpBytes()
                 + model.manifest().projector().fileBytes();

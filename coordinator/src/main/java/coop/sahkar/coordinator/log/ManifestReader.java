@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.log;
 
+import coop.sahkar.model.architecture.ModelShape;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Experts;
@@ -83,6 +84,7 @@ public final class ManifestReader {
                 m.getKeyValues().getBytes(),
                 tensors,
                 experts(m),
+                hasWeights(m),
                 new Encoded(encoded));
     }
 
@@ -95,6 +97,16 @@ public final class ManifestReader {
                                         metadata,
                                         LlamaRelease.named(manifest.getOldestLlama()),
                                         profile.kvBytesPerPosition())));
+    }
+
+    private static boolean hasWeights(Manifest manifest) {
+        try {
+            return Metadata.decode(manifest.getMetadata().toByteArray(), "the manifest")
+                    .type(ModelShape.NO_WEIGHTS_KEY)
+                    .isEmpty();
+        } catch (GgufException _) {
+            return true;
+        }
     }
 
     /** A model whose metadata does not count its experts is taken as dense. */

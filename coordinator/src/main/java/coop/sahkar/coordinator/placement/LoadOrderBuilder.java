@@ -108,7 +108,8 @@ final class LoadOrderBuilder {
         long now = snapshot.unixMillis();
         List<ModelRecord> models =
                 state.models().values().stream()
-                        .filter(model -> !state.staysLoaded(model, now))
+                        .filter(model -> model.manifest().hasWeights())
+.filter(model -> !state.staysLoaded(model, now))
                         .toList();
         histories.keySet().retainAll(models.stream().map(ModelRecord::id).toList());
         readPlacement(state.placement());

@@ -63,6 +63,7 @@ final class PlanInputBuilder {
                             Collections.emptySortedMap()));
         }
         List<ModelRecord> records = new ArrayList<>(state.models().values());
+        records.removeIf(model -> !model.manifest().hasWeights());
         records.sort(Comparator.comparingLong(ModelRecord::publishedAtMillis));
         List<PlanModel> models = new ArrayList<>();
         for (ModelRecord model : records) {

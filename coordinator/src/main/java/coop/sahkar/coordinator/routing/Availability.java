@@ -53,6 +53,9 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         String name = model.manifest().name();
         String reason = plan.reason(model.id());
         Readiness readiness = Readiness.of(state, model, holders, reason);
+        if (!readiness.ready() && !model.manifest().hasWeights()) {
+            return new Availability(ModelState.MODEL_STATE_UNAVAILABLE, 0, readiness);
+        }
         if (!readiness.ready() && state.predecessor(model).isPresent()) {
             Optional<MarkedText> problem =
                     plan.failure(model)

@@ -42,6 +42,15 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
         if (Router.route(blocks, offers, anyCapacity, LinkCosts.NONE).isPresent()) {
             return new Readiness(true, minReplicas(blocks, offers), List.of(), MarkedText.EMPTY);
         }
+        if (!model.manifest().hasWeights()) {
+            return new Readiness(
+                    false,
+                    0,
+                    List.of(),
+                    MarkedText.format(
+                            "Only engines serve %s, and none is attached; a member attaches one with 'sahkar worker --engine URL'.",
+                            model.manifest().name()));
+        }
         List<Span> missing =
                 Coverage.missing(blocks, offers.stream().map(StageOffer::span).toList());
         String name = model.manifest().name();

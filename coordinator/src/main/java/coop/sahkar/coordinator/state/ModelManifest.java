@@ -28,6 +28,7 @@ import java.util.Optional;
  * @param keyValueBytes the size of the GGUF metadata section
  * @param tensors every tensor, in file order
  * @param experts its routed experts
+ * @param hasWeights false if only external engines serve it, and placement leaves it out
  * @param encoded the manifest exactly as it was published
  */
 public record ModelManifest(
@@ -49,6 +50,7 @@ public record ModelManifest(
         long keyValueBytes,
         List<Tensor> tensors,
         Experts experts,
+        boolean hasWeights,
         Encoded encoded) {
 
     /**

@@ -69,6 +69,11 @@ final class DraftModelRules {
 
     static Optional<String> validate(PoolState state, ModelManifest model, ModelManifest draft) {
         for (ModelManifest manifest : List.of(model, draft)) {
+            if (!manifest.hasWeights()) {
+                return Optional.of(
+                        "%s has no weights in the pool, and engines use no draft models"
+                                .formatted(manifest.name()));
+            }
             if (ModelTask.of(manifest) != ModelTask.GENERATION) {
                 return Optional.of(
                         "%s is an encoder model and generates no tokens"

@@ -37,6 +37,9 @@ public record ModelShape(
         int contextLength,
         CacheLayout caches,
         int activationsPerRow) {
+    /** Metadata key of a manifest whose model only external engines serve. */
+    public static final String NO_WEIGHTS_KEY = "sahkar.published.no_weights";
+
     private static final Pattern ARCHITECTURE_ID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
     private static final int F16_BYTES = 2;
     private static final int MAX_HEADS = 65_536;
@@ -115,6 +118,14 @@ public record ModelShape(
 
         ModelShape parse(Collection<String> tensors) throws GgufException {
             String id = architectureId();
+            if (metadata.type(NO_WEIGHTS_KEY).isPresent() && Architecture.of(id).refusal().isEmpty()) {
+                // No worker loads it, so any language model will do.
+                if (Encoders.isEncoder(metadata)) {
+                    throw unsupported("engines serve no encoder models; publish its weights");
+                }
+                prefix = id + ".";
+                return untestedShape(id, tensors);
+            }
             Optional<String> ollama = OllamaFormats.problem(metadata, tensors);
             if (ollama.isPresent()) {
                 throw unsupported(ollama.get());

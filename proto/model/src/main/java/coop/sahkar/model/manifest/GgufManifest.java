@@ -1,5 +1,6 @@
 package coop.sahkar.model.manifest;
 
+import coop.sahkar.model.architecture.ModelShape;
 import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.architecture.Hyperparameters;
 import coop.sahkar.model.architecture.MtpBlock;
@@ -89,6 +90,14 @@ public record GgufManifest(
         return metadata.text(CHAT_TEMPLATE_KEY).orElse("");
     }
 
+    /**
+     * False if only external engines serve the model. Its tensors are then listed without
+     * checksums, and no source has them.
+     */
+    public boolean hasWeights() {
+        return metadata.type(ModelShape.NO_WEIGHTS_KEY).isEmpty();
+    }
+
     /** The projector with which the model reads images; empty if it was published without one. */
     public Optional<Projector> projector() {
         return Projector.read(metadata);
@@ -107,8 +116,11 @@ public record GgufManifest(
                 .toList();
     }
 
-    /** The size of the files that hold {@link #allTensors}. */
+    /** The size of the files that hold {@link #allTensors}; without weights, of the header. */
     public long tensorFileBytes() {
+        if (!hasWeights()) {
+            return keyValues.offset() + keyValues.bytes();
+        }
         return fileBytes + mtpFile().map(MtpFile::bytes).orElse(0L);
     }
 

@@ -24,6 +24,7 @@ public final class ManifestBuilder {
     private final GgufModel model;
     private final String name;
     private final String chatTemplate;
+    private boolean hasWeights = true;
 
     /**
      * Creates a builder without reading any data.
@@ -48,6 +49,17 @@ public final class ManifestBuilder {
         ManifestBuilder builder = new ManifestBuilder(file.model(), name, "");
         builder.check();
         return builder.build(TensorSummary.digests(file.scan(threads, progress)));
+    }
+
+    /** Builds the manifest of a model that only external engines serve, from the header alone. */
+    public GgufManifest buildWithoutWeights() throws GgufException {
+        if (model.metadata().arrayLength("tokenizer.ggml.tokens") == 0) {
+            throw new GgufException(
+                    "%s has no tokenizer; use a language model's file".formatted(model.displayName()));
+        }
+        ManifestBuilder builder = new ManifestBuilder(model, name, chatTemplate);
+        builder.hasWeights = false;
+        return builder.buildWithoutDigests();
     }
 
     /**
@@ -80,16 +92,16 @@ public final class ManifestBuilder {
                     "%s cannot be served: it has only the multi-token prediction block of a model; use 'sahkar publish MODEL --mtp FILE'"
                             .formatted(model.displayName()));
         }
+        Metadata metadata = metadata();
         ModelShape shape =
                 ModelShape.of(
-                        model.metadata(),
+                        hasWeights ? model.metadata() : metadata,
                         model.tensors().stream().map(GgufTensor::name).toList(),
                         model.displayName());
         List<TensorEntry> tensors = new ArrayList<>();
         for (int i = 0; i < digests.size(); i++) {
             tensors.add(TensorEntry.of(model.tensors().get(i), digests.get(i)));
         }
-        Metadata metadata = metadata();
         KeyValueSection keyValues = keyValues(model);
         GgufManifest manifest =
                 new GgufManifest(
@@ -164,10 +176,13 @@ public final class ManifestBuilder {
 
     private Metadata metadata() {
         Metadata retained = GgufManifest.filterMetadata(model.metadata());
-        if (chatTemplate.isEmpty() && model.partBytes().size() == 1) {
+        if (hasWeights && chatTemplate.isEmpty() && model.partBytes().size() == 1) {
             return retained;
         }
         MetadataBuilder builder = new MetadataBuilder().copy(retained, _ -> true);
+        if (!hasWeights) {
+            builder.flag(ModelShape.NO_WEIGHTS_KEY, true);
+        }
         if (!chatTemplate.isEmpty()) {
             builder.text(GgufManifest.CHAT_TEMPLATE_KEY, chatTemplate);
         }

@@ -68,7 +68,8 @@ public final class ManifestValidator {
         long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
         validator.rejectIf(
                 tokens != manifest.vocabulary()
-                        && !Architecture.of(manifest.architecture()).isUntested(),
+ && manifest.hasWeights()
+ && !Architecture.of(manifest.architecture()).isUntested(),
                 "its tokenizer has %d tokens and its embedding %d rows"
                         .formatted(tokens, manifest.vocabulary()));
     }
@@ -97,7 +98,7 @@ public final class ManifestValidator {
                 "its projector has an invalid size, checksum or path");
         List<String> names = manifest.tensors().stream().map(TensorEntry::name).toList();
         ModelShape shape = ModelShape.of(manifest.metadata(), names, displayName);
-        if (!shape.architecture().isUntested()) {
+        if (manifest.hasWeights() && !shape.architecture().isUntested()) {
             checkModelTensors(shape);
         }
         checkDerived(shape);

@@ -332,6 +332,9 @@ public final class ShardStore {
 
     /** Returns the pieces of a model's own files and of its MTP file. */
     public static List<Piece> pieces(GgufManifest manifest) {
+        if (!manifest.hasWeights()) {
+            return List.of(keyValues(manifest));
+        }
         return Stream.concat(
                         Stream.of(keyValues(manifest)),
                         manifest.allTensors().stream().map(ShardStore::piece))

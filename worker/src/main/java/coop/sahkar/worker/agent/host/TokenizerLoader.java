@@ -147,7 +147,7 @@ public final class TokenizerLoader {
     public static boolean isPublishedFile(Manifest manifest, Path ggufFile)
             throws IOException, InterruptedException {
         GgufManifest model = ManifestCodec.decode(manifest);
-        if (ShardStore.isProvisional(model) || !hasSameHeader(model, ggufFile)) {
+        if (!model.hasWeights() || !hasSameHeader(model, ggufFile)) {
             return false;
         }
         try (GgufFile file = GgufFile.open(ggufFile)) {

@@ -88,6 +88,13 @@ public final class ModelLocator {
         return withSidecars(model, choices, environment, note);
     }
 
+    /** Opens a model's own files, of which only the header will be read. */
+    static ModelOrigin openHeader(
+            String reference, Map<String, String> environment, Consumer<String> note)
+            throws InterruptedException {
+        return locate(reference, findLocalFile(reference, environment), environment, note).origin();
+    }
+
     /** An opened model, and where to search for the files that belong to it. */
     private record Located(ModelOrigin origin, SidecarLocator sidecars) {}
 
@@ -348,7 +355,7 @@ public final class ModelLocator {
     }
 
     private static String describe(GgufModel model) {
-        return "Architecture %s. The model is streamed through this machine once to compute its digests; the weights are not stored."
+        return "Architecture %s. Publishing its weights streams them through this machine once, for their digests; they are not stored."
                 .formatted(architecture(model));
     }
 

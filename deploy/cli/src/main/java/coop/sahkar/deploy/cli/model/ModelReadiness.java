@@ -208,6 +208,27 @@ final class ModelReadiness {
     }
 
     /**
+     * Waits until the coordinator has the tokenizer of a model without weights.
+     *
+     * @throws CommandFailure if it keeps no copy
+     */
+    static void awaitTokenizerCopy(
+            List<CoordinatorAddress> coordinators, Transport transport, String modelId)
+            throws InterruptedException {
+        ModelCoverage model = coverage(PoolCalls.status(coordinators, transport), modelId);
+        while (ModelStates.isBeingCopied(model)) {
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+            model = coverage(PoolCalls.status(coordinators, transport), modelId);
+        }
+        if (!model.getCopy().getProblem().isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The coordinator keeps no copy of the tokenizer: %s. Publish with --keep-serving, or allow the coordinator more disk space (docs/publish.md)."
+                            .formatted(model.getCopy().getProblem()));
+        }
+    }
+
+    /**
      * Waits until a second worker holds every layer, or until the pool stops trying, because memory
      * does not allow it. Returns the layers that only one worker holds.
      */

@@ -59,6 +59,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar publish base.gguf --chat-template chatml",
             "  sahkar publish model.gguf --mmproj mmproj-F16.gguf",
             "  sahkar publish model.gguf --mtp mtp-model-Q8_0.gguf",
+            "  sahkar publish qwen3:8b --no-weights",
             "  sahkar publish corrected.gguf --name model --replace",
             "  sahkar publish model.gguf --url https://models.example/model.gguf",
             "",
@@ -118,6 +119,12 @@ public final class PublishCommand extends Subcommand {
                     "Use no draft model for it. Default: between distant workers, the pool chooses one, and downloads one if it has none.")
     private boolean withoutDraft;
 
+    @Option(
+            names = "--no-weights",
+            description =
+                    "Publish only the model's metadata and tokenizer. Only engines serve it, which members attach with 'sahkar worker --engine URL'.")
+    private boolean withoutWeights;
+
     @Mixin private SidecarOptions sidecars = new SidecarOptions();
 
     @Option(
@@ -159,6 +166,8 @@ public final class PublishCommand extends Subcommand {
                         : StoredCopy.findUnpublished(data.path(StoredCopy.PARENT), modelReference);
         if (copy.isPresent()) {
             adopt(copy.get(), transport);
+        } else if (withoutWeights) {
+            publishHeader(transport, encrypted);
         } else {
             publishOrigin(transport, encrypted);
         }
@@ -167,7 +176,10 @@ public final class PublishCommand extends Subcommand {
 
     /** Publishes a coordinator's copy, and serves it until the coordinator has verified it. */
     private void adopt(StoredCopy copy, Transport transport) throws InterruptedException {
-        if (!name.isEmpty()
+        if (withoutWeights && copy.manifest().hasWeights()) {
+ throw new CommandFailure(ExitCode.USAGE, "A coordinator's copy is published as it was; leave out --no-weights.");
+}
+if (!name.isEmpty()
                 || template != null
                 || withoutTemplate
                 || !sidecars.choices().isEmpty()
@@ -237,6 +249,37 @@ public final class PublishCommand extends Subcommand {
                         replace || origin.projector().isPresent() || origin.mtpFile().isPresent());
             }
             finish(published.modelId(), lifetime);
+        }
+    }
+
+    /** Serves the tokenizer until the coordinator has a copy, unless it is on the web. */
+    private void publishHeader(Transport transport, boolean encrypted) throws InterruptedException {
+        if (minStages != null || sidecars.choices().values().stream().anyMatch(Optional::isPresent)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "With --no-weights, leave out --min-stages, --mmproj and --mtp.");
+        }
+        String chatTemplate = readTemplate();
+        try (ResourceScope lifetime = new ResourceScope()) {
+            ModelOrigin origin =
+                    lifetime.add(ModelLocator.openHeader(modelReference, System.getenv(), this::note));
+            boolean serve = stay || needsServing(origin);
+            if (serve) {
+                listen.defaultToAddressFacing(pool.addresses().getFirst(), encrypted, _ -> {});
+            }
+            Publication published =
+                    lifetime.add(
+                            Publisher.publishWithoutWeights(
+                                    origin, options(chatTemplate, serve, transport)));
+            note("Published as %s, without weights".formatted(published.modelId()));
+            chatWarning(published).ifPresent(this::note);
+            if (serve && !stay) {
+                ModelReadiness.awaitTokenizerCopy(
+                        pool.addresses(), pool.publisherTransport(), published.modelId());
+            }
+            note("Only engines serve it; a member attaches one with 'sahkar worker --engine URL'.");
+            finish(published.modelId(), lifetime);
+        } catch (StoreException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 

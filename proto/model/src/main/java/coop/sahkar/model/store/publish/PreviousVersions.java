@@ -12,7 +12,7 @@ import java.util.Optional;
 
 /** The published versions of a model, from which a new one takes what its options leave open. */
 final class PreviousVersions {
-    private static final String PLACEHOLDER_DIGEST = "0".repeat(64);
+    
 
     private final String name;
     private final PublishOptions options;
@@ -33,11 +33,12 @@ final class PreviousVersions {
      * Checks that a replacement loses nothing unasked. It reads no tensor data, which may take
      * hours.
      *
+     * @param next the replacement's manifest, which needs no checksums
      * @return the chat template override to keep; empty for none
      * @throws StoreException if the projector or the chat template cannot be kept
      */
-    String checkReplacement(ModelOrigin origin)
-            throws StoreException, IOException, InterruptedException {
+    String checkReplacement(ModelOrigin origin, GgufManifest next)
+ throws StoreException, InterruptedException {
         List<ModelStatus> versions = options.replace() ? client.versions(name) : List.of();
         if (versions.isEmpty() || versions.getFirst().getNameIsTaken()) {
             return "";
@@ -53,11 +54,7 @@ final class PreviousVersions {
         if (!keepsTemplate() || current.chatTemplate().isEmpty()) {
             return "";
         }
-        GgufManifest next =
-                new ManifestBuilder(origin.model(), name, "")
-                        .build(
-                                Collections.nCopies(
-                                        origin.model().tensors().size(), PLACEHOLDER_DIGEST));
+        
         if (!next.architecture().equals(current.architecture())
                 || next.vocabulary() != current.vocabulary()) {
             throw new StoreException(

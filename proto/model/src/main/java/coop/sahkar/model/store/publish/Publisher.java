@@ -70,16 +70,12 @@ public final class Publisher {
             throws StoreException, InterruptedException {
         boolean succeeded = false;
         try {
-            List<String> externalSources = new ArrayList<>(options.sources());
-            externalSources.addAll(origin.addresses());
-            for (String source : externalSources) {
-                throwIfPresent(Sources.validate(source));
-                throwIfPresent(Sources.validateSplit(source, origin.model().partBytes().size()));
-            }
+            List<String> externalSources = externalSources(origin, options);
             String name = options.name().isEmpty() ? origin.defaultName() : options.name();
-            new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
+            GgufManifest header =
+ new ManifestBuilder(origin.model(), name, options.chatTemplate()).buildWithoutDigests();
             PreviousVersions versions = new PreviousVersions(name, options);
-            String inheritedTemplate = versions.checkReplacement(origin);
+            String inheritedTemplate = versions.checkReplacement(origin, header);
             List<TensorSummary> summaries =
                     scan(origin, externalSources, options.withName(name), progress, onNotice);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
@@ -107,6 +103,50 @@ public final class Publisher {
                 origin.close();
             }
         }
+    }
+
+    /**
+     * Publishes a model that only external engines serve. Reads only its header.
+     *
+     * @param origin without sidecars; closed together with the publication, but not on failure
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
+     */
+    public static Publication publishWithoutWeights(ModelOrigin origin, PublishOptions options)
+            throws StoreException, InterruptedException {
+        try {
+            String name = options.name().isEmpty() ? origin.defaultName() : options.name();
+            PreviousVersions versions = new PreviousVersions(name, options);
+            String template = options.chatTemplate();
+            GgufManifest manifest =
+                    new ManifestBuilder(origin.model(), name, template).buildWithoutWeights();
+            String inheritedTemplate = versions.checkReplacement(origin, manifest);
+            if (versions.keepsTemplate()) {
+                template =
+                        versions.ofSameFile(manifest)
+                                .map(GgufManifest::chatTemplate)
+                                .orElse(inheritedTemplate);
+                manifest = new ManifestBuilder(origin.model(), name, template).buildWithoutWeights();
+            }
+            return serveAndRegister(
+                    origin,
+                    manifest,
+                    Optional.empty(),
+                    externalSources(origin, options),
+                    options.withChatTemplate(template));
+        } catch (IOException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private static List<String> externalSources(ModelOrigin origin, PublishOptions options)
+            throws StoreException {
+        List<String> sources = new ArrayList<>(options.sources());
+        sources.addAll(origin.addresses());
+        for (String source : sources) {
+            throwIfPresent(Sources.validate(source));
+            throwIfPresent(Sources.validateSplit(source, origin.model().partBytes().size()));
+        }
+        return sources;
     }
 
     /** Reads the model. Workers download it meanwhile if they can do so without this process. */
