@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.control.models.KeyValueSections;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
@@ -23,6 +22,7 @@ import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
 import coop.sahkar.coordinator.control.TicketVerifier;
 import coop.sahkar.coordinator.control.VoteLoop;
+import coop.sahkar.coordinator.control.models.KeyValueSections;
 import coop.sahkar.coordinator.control.models.ModelDemandLoop;
 import coop.sahkar.coordinator.control.models.ModelFits;
 import coop.sahkar.coordinator.control.models.ModelsService;

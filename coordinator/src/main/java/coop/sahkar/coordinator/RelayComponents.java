@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.tunnel.ModelSources;
 import coop.sahkar.coordinator.control.tunnel.PublisherService;
 import coop.sahkar.coordinator.control.tunnel.RelayService;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.raft.RatisLog;

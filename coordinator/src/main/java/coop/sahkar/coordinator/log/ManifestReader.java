@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.model.architecture.ModelShape;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.model.architecture.ModelShape;
 import coop.sahkar.model.architecture.SlidingWindows;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.Metadata;

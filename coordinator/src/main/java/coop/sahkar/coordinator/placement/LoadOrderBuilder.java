@@ -109,7 +109,7 @@ final class LoadOrderBuilder {
         List<ModelRecord> models =
                 state.models().values().stream()
                         .filter(model -> model.manifest().hasWeights())
-.filter(model -> !state.staysLoaded(model, now))
+                        .filter(model -> !state.staysLoaded(model, now))
                         .toList();
         histories.keySet().retainAll(models.stream().map(ModelRecord::id).toList());
         readPlacement(state.placement());

@@ -39,7 +39,9 @@ final class PlanInputBuilder {
             String id = presence.workerId();
             WorkerRecord worker = state.workers().get(id);
             boolean isLeaving = presence.state() == State.LEAVING;
-            if (worker == null || presence.traits().lendsEngine() || !(isLeaving || isPlannable(state, presence))) {
+            if (worker == null
+                    || presence.traits().lendsEngine()
+                    || !(isLeaving || isPlannable(state, presence))) {
                 continue;
             }
             boolean lends = isLeaving || !barred.contains(id);

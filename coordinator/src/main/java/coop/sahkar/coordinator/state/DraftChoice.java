@@ -116,7 +116,7 @@ public final class DraftChoice {
     /** True if the pool chooses this model's draft model. */
     public static boolean isAutomatic(PoolState state, ModelRecord model) {
         return model.draftModelId().isEmpty()
- && model.manifest().hasWeights()
+                && model.manifest().hasWeights()
                 && isSupported(state)
                 && ModelTask.of(model.manifest()) == ModelTask.GENERATION;
     }
@@ -134,7 +134,7 @@ public final class DraftChoice {
                 state.models().values().stream()
                         .filter(model ->
                                 model.phase().hasName()
- && model.manifest().hasWeights()
+                                        && model.manifest().hasWeights()
                                         && ModelTask.of(model.manifest()) == ModelTask.GENERATION);
         return best(usable, model -> Traits.of(model.manifest()), target);
     }

@@ -2,12 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.model.store.publish.PublishOptions;
-import coop.sahkar.model.store.publish.Publisher;
-import coop.sahkar.model.store.publish.Publication;
 import coop.sahkar.deploy.cli.model.ModelLocator;
-import coop.sahkar.proto.Sha256;
-import java.util.List;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
@@ -15,7 +10,11 @@ import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.StoredFile;
 import coop.sahkar.model.store.disk.TensorStore;
 import coop.sahkar.model.store.piece.FetchPolicy;
+import coop.sahkar.model.store.publish.Publication;
+import coop.sahkar.model.store.publish.PublishOptions;
+import coop.sahkar.model.store.publish.Publisher;
 import coop.sahkar.model.store.publish.StoredCopy;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
@@ -25,6 +24,7 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.ring.RingOptions;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -77,7 +77,8 @@ class PublishWithoutWeightsIT {
     @Test
     void onlyTheHeaderOfAHubModelIsRead() throws Exception {
         Path file = Distribution.bundledModel();
-        try (LocalHub hub = new LocalHub(file, Sha256.hexOf(Files.readAllBytes(file)), Long.MAX_VALUE);
+        try (LocalHub hub =
+                        new LocalHub(file, Sha256.hexOf(Files.readAllBytes(file)), Long.MAX_VALUE);
                 InProcessPool pool = InProcessPool.start(folder.resolve("pool"), ManualTime.START);
                 Publication published =
                         Publisher.publishWithoutWeights(

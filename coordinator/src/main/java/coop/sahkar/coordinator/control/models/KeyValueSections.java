@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.control.models;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.model.manifest.GgufManifest;
@@ -15,6 +14,7 @@ import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.Status;
 import java.io.IOException;
@@ -69,7 +69,8 @@ public final class KeyValueSections {
         if (section == null) {
             if (!downloads.tryAcquire()) {
                 throw Status.RESOURCE_EXHAUSTED
-                        .withDescription("other tokenizers are being fetched; try again in a moment")
+                        .withDescription(
+                                "other tokenizers are being fetched; try again in a moment")
                         .asRuntimeException();
             }
             try {

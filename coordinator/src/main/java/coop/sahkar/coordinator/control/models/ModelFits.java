@@ -262,8 +262,8 @@ public final class ModelFits implements AutoCloseable {
                         model.getState() == ModelState.MODEL_STATE_UNAVAILABLE
                                 && !model.getNameIsTaken())
                 // A model without weights needs no memory.
-.filter(model -> model.getNeededBytes() > 0)
-.limit(MAX_UNAVAILABLE)
+                .filter(model -> model.getNeededBytes() > 0)
+                .limit(MAX_UNAVAILABLE)
                 .flatMap(model -> find(state, model.getModelId()).stream())
                 .forEach(model -> reply.addUnavailable(plan(model, 0, current, capacity)));
         return new Listing(reply.build(), current, state.policy(), start, time.monotonicMillis());

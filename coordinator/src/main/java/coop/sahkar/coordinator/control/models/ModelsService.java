@@ -1,9 +1,5 @@
 package coop.sahkar.coordinator.control.models;
 
-import coop.sahkar.model.store.piece.ManifestCodec;
-import coop.sahkar.model.store.piece.StoreException;
-import coop.sahkar.proto.v1.FetchChunk;
-import java.io.IOException;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.control.status.PoolStatusView;
 import coop.sahkar.coordinator.liveness.Liveness;
@@ -31,9 +27,12 @@ import coop.sahkar.coordinator.state.rules.ManifestRules;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.store.piece.ManifestCodec;
+import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.v1.AnnounceReply;
+import coop.sahkar.proto.v1.FetchChunk;
 import coop.sahkar.proto.v1.FitRequest;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ListFitsReply;
@@ -48,6 +47,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
+import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -278,7 +278,9 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
 
     @Override
     public void getKeyValues(GetManifestRequest request, StreamObserver<FetchChunk> out) {
-        respond(out, () -> FetchChunk.newBuilder().setData(keyValues(request.getModelId())).build());
+        respond(
+                out,
+                () -> FetchChunk.newBuilder().setData(keyValues(request.getModelId())).build());
     }
 
     private ByteString keyValues(String modelId) {

@@ -419,7 +419,10 @@ public final class PoolStatusView {
     }
 
     private long neededBytes(PoolState state, ModelRecord model) {
-        return model.manifest().hasWeights() ? ModelSize.bytes(model.footprint(), facts(model).cuts(), contextLength(state, model)) : 0;
+        return model.manifest().hasWeights()
+                ? ModelSize.bytes(
+                        model.footprint(), facts(model).cuts(), contextLength(state, model))
+                : 0;
     }
 
     private Availability availability(

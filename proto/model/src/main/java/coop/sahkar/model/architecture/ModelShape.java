@@ -118,7 +118,8 @@ public record ModelShape(
 
         ModelShape parse(Collection<String> tensors) throws GgufException {
             String id = architectureId();
-            if (metadata.type(NO_WEIGHTS_KEY).isPresent() && Architecture.of(id).refusal().isEmpty()) {
+            if (metadata.type(NO_WEIGHTS_KEY).isPresent()
+                    && Architecture.of(id).refusal().isEmpty()) {
                 // No worker loads it, so any language model will do.
                 if (Encoders.isEncoder(metadata)) {
                     throw unsupported("engines serve no encoder models; publish its weights");

@@ -1,8 +1,8 @@
 package coop.sahkar.model.manifest;
 
-import coop.sahkar.model.architecture.ModelShape;
 import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.architecture.Hyperparameters;
+import coop.sahkar.model.architecture.ModelShape;
 import coop.sahkar.model.architecture.MtpBlock;
 import coop.sahkar.model.architecture.SplitPoints;
 import coop.sahkar.model.gguf.Metadata;

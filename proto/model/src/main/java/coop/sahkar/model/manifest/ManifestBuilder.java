@@ -55,7 +55,8 @@ public final class ManifestBuilder {
     public GgufManifest buildWithoutWeights() throws GgufException {
         if (model.metadata().arrayLength("tokenizer.ggml.tokens") == 0) {
             throw new GgufException(
-                    "%s has no tokenizer; use a language model's file".formatted(model.displayName()));
+                    "%s has no tokenizer; use a language model's file"
+                            .formatted(model.displayName()));
         }
         ManifestBuilder builder = new ManifestBuilder(model, name, chatTemplate);
         builder.hasWeights = false;

@@ -68,8 +68,8 @@ public final class ManifestValidator {
         long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
         validator.rejectIf(
                 tokens != manifest.vocabulary()
- && manifest.hasWeights()
- && !Architecture.of(manifest.architecture()).isUntested(),
+                        && manifest.hasWeights()
+                        && !Architecture.of(manifest.architecture()).isUntested(),
                 "its tokenizer has %d tokens and its embedding %d rows"
                         .formatted(tokens, manifest.vocabulary()));
     }

@@ -1,6 +1,5 @@
 package coop.sahkar.model.store;
 
-import java.nio.ByteBuffer;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.piece.ManifestCodec;
@@ -21,6 +20,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.nio.ByteBuffer;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;

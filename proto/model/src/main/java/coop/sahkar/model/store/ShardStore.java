@@ -1,6 +1,5 @@
 package coop.sahkar.model.store;
 
-import coop.sahkar.model.store.piece.TensorCatalog;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.Metadata;
@@ -26,6 +25,7 @@ import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.Source;
 import coop.sahkar.model.store.piece.SourceException;
 import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.piece.TensorCatalog;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;

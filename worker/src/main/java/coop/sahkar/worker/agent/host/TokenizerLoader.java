@@ -1,7 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.model.store.ModelsClient;
-import java.util.function.Supplier;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
@@ -11,6 +9,7 @@ import coop.sahkar.model.gguf.TensorSummary;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.manifest.ManifestBuilder;
 import coop.sahkar.model.manifest.TensorEntry;
+import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.StoredFile;
 import coop.sahkar.model.store.piece.ManifestCodec;
@@ -21,7 +20,6 @@ import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTemplates;
-
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;
@@ -32,7 +30,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.Optional;
-
+import java.util.function.Supplier;
 
 /**
  * Loads the tokenizer and chat template of a published model without its weights. The key-value
@@ -101,7 +99,8 @@ public final class TokenizerLoader {
     public TokenizerLoader(
             LlamaLibrary library,
             ShardStore store,
-            Supplier<ModelsClient> coordinators, Path data) {
+            Supplier<ModelsClient> coordinators,
+            Path data) {
         this.library = library;
         this.store = store;
         this.coordinators = coordinators;
@@ -114,8 +113,7 @@ public final class TokenizerLoader {
      * @throws IOException if the manifest is invalid or no source has the section
      * @throws StageException if llama.cpp does not support the tokenizer
      */
-    public Loaded load(Manifest manifest)
-            throws IOException, StageException, InterruptedException {
+    public Loaded load(Manifest manifest) throws IOException, StageException, InterruptedException {
         GgufManifest model = ManifestCodec.decode(manifest);
         try {
             return open(model, store.obtainKeyValues(model, coordinators.get()));
@@ -151,7 +149,8 @@ public final class TokenizerLoader {
             return false;
         }
         try (GgufFile file = GgufFile.open(ggufFile)) {
-            return describes(model, file, model.tensors().stream().map(TensorEntry::sha256).toList())
+            return describes(
+                            model, file, model.tensors().stream().map(TensorEntry::sha256).toList())
                     && describes(model, file, TensorSummary.digests(file.scan(1, (_, _) -> {})));
         }
     }
@@ -203,7 +202,9 @@ public final class TokenizerLoader {
                 new MetadataBuilder()
                         .copy(
                                 keyValues,
-                                key -> GgufManifest.isTokenizerKey(key) || key.equals("general.name"));
+                                key ->
+                                        GgufManifest.isTokenizerKey(key)
+                                                || key.equals("general.name"));
         try {
             return loadVocabulary(keys.text(ARCHITECTURE_KEY, model.architecture()).build());
         } catch (StageException _) {

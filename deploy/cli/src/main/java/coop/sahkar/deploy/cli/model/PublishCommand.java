@@ -177,9 +177,11 @@ public final class PublishCommand extends Subcommand {
     /** Publishes a coordinator's copy, and serves it until the coordinator has verified it. */
     private void adopt(StoredCopy copy, Transport transport) throws InterruptedException {
         if (withoutWeights && copy.manifest().hasWeights()) {
- throw new CommandFailure(ExitCode.USAGE, "A coordinator's copy is published as it was; leave out --no-weights.");
-}
-if (!name.isEmpty()
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A coordinator's copy is published as it was; leave out --no-weights.");
+        }
+        if (!name.isEmpty()
                 || template != null
                 || withoutTemplate
                 || !sidecars.choices().isEmpty()
@@ -254,14 +256,17 @@ if (!name.isEmpty()
 
     /** Serves the tokenizer until the coordinator has a copy, unless it is on the web. */
     private void publishHeader(Transport transport, boolean encrypted) throws InterruptedException {
-        if (minStages != null || sidecars.choices().values().stream().anyMatch(Optional::isPresent)) {
+        if (minStages != null
+                || sidecars.choices().values().stream().anyMatch(Optional::isPresent)) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "With --no-weights, leave out --min-stages, --mmproj and --mtp.");
+                    ExitCode.USAGE,
+                    "With --no-weights, leave out --min-stages, --mmproj and --mtp.");
         }
         String chatTemplate = readTemplate();
         try (ResourceScope lifetime = new ResourceScope()) {
             ModelOrigin origin =
-                    lifetime.add(ModelLocator.openHeader(modelReference, System.getenv(), this::note));
+                    lifetime.add(
+                            ModelLocator.openHeader(modelReference, System.getenv(), this::note));
             boolean serve = stay || needsServing(origin);
             if (serve) {
                 listen.defaultToAddressFacing(pool.addresses().getFirst(), encrypted, _ -> {});

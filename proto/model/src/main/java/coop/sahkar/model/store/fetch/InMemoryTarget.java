@@ -1,8 +1,8 @@
 package coop.sahkar.model.store.fetch;
 
-import coop.sahkar.proto.Sha256;
 import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.PieceTarget;
+import coop.sahkar.proto.Sha256;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 

@@ -1,18 +1,14 @@
 package coop.sahkar.model.store.publish;
 
 import coop.sahkar.model.manifest.GgufManifest;
-import coop.sahkar.model.manifest.ManifestBuilder;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.v1.ModelStatus;
-import java.io.IOException;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 
 /** The published versions of a model, from which a new one takes what its options leave open. */
 final class PreviousVersions {
-    
 
     private final String name;
     private final PublishOptions options;
@@ -38,7 +34,7 @@ final class PreviousVersions {
      * @throws StoreException if the projector or the chat template cannot be kept
      */
     String checkReplacement(ModelOrigin origin, GgufManifest next)
- throws StoreException, InterruptedException {
+            throws StoreException, InterruptedException {
         List<ModelStatus> versions = options.replace() ? client.versions(name) : List.of();
         if (versions.isEmpty() || versions.getFirst().getNameIsTaken()) {
             return "";
@@ -54,7 +50,7 @@ final class PreviousVersions {
         if (!keepsTemplate() || current.chatTemplate().isEmpty()) {
             return "";
         }
-        
+
         if (!next.architecture().equals(current.architecture())
                 || next.vocabulary() != current.vocabulary()) {
             throw new StoreException(

@@ -73,7 +73,8 @@ public final class Publisher {
             List<String> externalSources = externalSources(origin, options);
             String name = options.name().isEmpty() ? origin.defaultName() : options.name();
             GgufManifest header =
- new ManifestBuilder(origin.model(), name, options.chatTemplate()).buildWithoutDigests();
+                    new ManifestBuilder(origin.model(), name, options.chatTemplate())
+                            .buildWithoutDigests();
             PreviousVersions versions = new PreviousVersions(name, options);
             String inheritedTemplate = versions.checkReplacement(origin, header);
             List<TensorSummary> summaries =
@@ -125,7 +126,8 @@ public final class Publisher {
                         versions.ofSameFile(manifest)
                                 .map(GgufManifest::chatTemplate)
                                 .orElse(inheritedTemplate);
-                manifest = new ManifestBuilder(origin.model(), name, template).buildWithoutWeights();
+                manifest =
+                        new ManifestBuilder(origin.model(), name, template).buildWithoutWeights();
             }
             return serveAndRegister(
                     origin,
