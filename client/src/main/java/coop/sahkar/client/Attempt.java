@@ -138,7 +138,9 @@ final class Attempt {
         return source == null ? OptionalInt.empty() : source.reasoningTokens();
     }
 
-    /** Converts an exception from the provider. */
+    Optional<String> engine() { Answer source = response; return source == null ? Optional.empty() : source.engine(); }
+
+/** Converts an exception from the provider. */
     Failure failureOf(Throwable thrown) {
         return thrown instanceof InferenceException known
                 ? known.failure()

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.AssignedShard;
@@ -28,6 +29,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     public final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
     private final StreamObserver<WorkerMessage> out;
     private long sequence;
+private List<EngineReport> engines = List.of();
     volatile boolean ended;
     private final boolean defersServing;
 
@@ -135,7 +137,9 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         }
     }
 
-    /** Reports the current assignment as serving. */
+    synchronized void serve(EngineReport.Builder engine) { engines = List.of(engine.build()); serve(); }
+
+/** Reports the current assignment as serving. */
     public void serve() {
         serve(assignment());
     }
@@ -143,7 +147,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     private synchronized void serve(Assignment assignment) {
         WorkerReport.Builder report =
                 WorkerReport.newBuilder()
-                        .setSequence(++sequence)
+                        .setSequence(++sequence).addAllEngines(engines)
                         .setGeneration(assignment.getGeneration());
         for (AssignedShard shard : assignment.getShardsList()) {
             report.addShards(

@@ -1,5 +1,6 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.proto.v1.Started;
 import coop.sahkar.client.Progress;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.ToolCall;
@@ -64,6 +65,8 @@ final class PoolResponse implements Answer {
     private boolean resuming;
     private OptionalInt reasoningTokens = OptionalInt.empty();
     private int promptTokens;
+private Optional<String> engine = Optional.empty();
+private Started start = Started.getDefaultInstance();
     private Optional<Progress> latestProgress = Optional.empty();
 
     PoolResponse(Call call, boolean hasFallback, CoordinatorRing ring, Time time) {
@@ -112,6 +115,8 @@ final class PoolResponse implements Answer {
     public OptionalInt reasoningTokens() {
         return reasoningTokens;
     }
+
+@Override public Optional<String> engine() { return engine; }
 
     @Override
     public String takeReasoning() {
@@ -162,17 +167,25 @@ final class PoolResponse implements Answer {
                 output.onStarted(event.getStarted());
                 promptTokens = event.getStarted().getPromptTokens();
                 latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
-                yield first
-                        ? new AnswerEvent.Started(PoolMessages.answering(event.getStarted()))
-                        : new AnswerEvent.Alive();
-            }
+                start = first ? event.getStarted() : start;
+AnswerEvent changed = onRoute(event.getStarted().getEngine(), event.getStarted().getOwnWeights());
+yield first ? new AnswerEvent.Started(PoolMessages.answering(start)) : changed; }
+case REROUTED -> onRoute(event.getRerouted().getEngine(), event.getRerouted().getOwnWeights());
             case DELTA -> onDelta(event.getDelta());
             case FINISHED -> onFinished(event.getFinished());
-            case PREFILLED, REROUTED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
+            case PREFILLED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
         };
     }
 
-    private AnswerEvent onDelta(Delta delta) {
+    /** Announces the start again if a donor's own copy takes over from the published file. */
+private AnswerEvent onRoute(String product, boolean ownWeights) {
+  engine = product.isEmpty() ? engine : Optional.of(product);
+  if (!ownWeights || start.getOwnWeights()) { return new AnswerEvent.Alive(); }
+  start = start.toBuilder().setOwnWeights(true).build();
+  return new AnswerEvent.Started(PoolMessages.answering(start));
+}
+
+private AnswerEvent onDelta(Delta delta) {
         return new AnswerEvent.Piece(
                 new TextPiece(
                         output.read(delta.getText()),

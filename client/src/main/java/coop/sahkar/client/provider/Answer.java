@@ -66,7 +66,10 @@ public interface Answer {
         return OptionalInt.empty();
     }
 
-    /** Returns the latest progress that the provider has reported. */
+    /** Returns the product of a pool's external engine that took part, such as "Ollama". */
+default Optional<String> engine() { return Optional.empty(); }
+
+/** Returns the latest progress that the provider has reported. */
     default Optional<Progress> progress() {
         return Optional.empty();
     }

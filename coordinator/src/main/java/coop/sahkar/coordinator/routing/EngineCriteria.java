@@ -30,7 +30,7 @@ public record EngineCriteria(Weights weights, Set<String> declined, int sessionT
         declined = Set.copyOf(declined);
     }
 
-    boolean allows(String workerId, ShardStatus.Engine engine) {
+    public boolean allows(String workerId, ShardStatus.Engine engine) {
         return !declined.contains(workerId)
                 && switch (weights) {
                     case ANY -> true;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import java.util.function.Predicate;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.PoolState;
@@ -78,7 +79,10 @@ public final class ModelDemand {
     }
 
     /** Returns the commands to propose now. One that is lost is repeated if requests go on. */
-    public synchronized List<UseModel> due(PoolState state) {
+    public List<UseModel> due(PoolState state) { return due(state, _ -> false); }
+
+/** Like {@link #due(PoolState)}; a model that {@code needsNoLoad} is loaded only once a request waits. */
+public synchronized List<UseModel> due(PoolState state, Predicate<ModelRecord> needsNoLoad) {
         long now = unixMillis.getAsLong();
         List<UseModel> commands = new ArrayList<>();
         byModel.entrySet()
@@ -90,7 +94,7 @@ public final class ModelDemand {
                     if (model == null
                             || model.phase() == PublicationPhase.REPLACING
                             || state.staysLoaded(model, now)
-                            || (replaced && !requests.waiting)) {
+                            || (!requests.waiting && (replaced || needsNoLoad.test(model)))) {
                         requests.waiting = false;
                         return requests.running == 0;
                     }

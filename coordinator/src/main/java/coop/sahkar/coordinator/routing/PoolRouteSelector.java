@@ -238,9 +238,7 @@ private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffe
         return needs.candidates(phase).stream()
                 .filter(o -> !request.avoid().contains(o.workerId()))
                 .map(o ->
-                        session == null
-                                ? o
-                                : o.plusReserved(reservedPositions(o, session, needs.model())))
+                        session == null || needs.engine(o.workerId()).isPresent() ? o : o.plusReserved(reservedPositions(o, session, needs.model())))
                 .toList();
     }
 
@@ -294,7 +292,7 @@ private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffe
                 Readiness.of(
                         needs.state(),
                         model,
-                        needs.allowed().among(needs.holders()),
+                        needs.usable(),
                         shortfalls.apply(model.id()));
         MarkedText message =
                 readiness.ready()
@@ -302,7 +300,7 @@ private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffe
                                 "No chain of workers is left for %s once the failed ones are left out.",
                                 model.manifest().name())
                         : readiness.explanation();
-        return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
+        return new Problem(Problem.Kind.MODEL_INCOMPLETE, MarkedText.format("%s%s", message, needs.ownCopyHint()), "", RETRY_MILLIS);
     }
 
     private static Problem textOnly(ModelRecord model) {

@@ -238,4 +238,18 @@ WorkerPresence worker = holders.get(workerId);
                 "served_by",
                 RETRY_MILLIS);
     }
+
+/** Returns the model's workers that the session may use. */
+SortedMap<String, WorkerPresence> usable() {
+  SortedMap<String, WorkerPresence> usable = allowed.among(holders);
+  usable.keySet().removeIf(id -> !mayUse(id));
+  return usable;
+}
+
+/** Returns a sentence with a leading space if asking by name would give the request a route. */
+String ownCopyHint() {
+  boolean helps = engines.weights() == EngineCriteria.Weights.PUBLISHED
+     && allowed.among(holders).keySet().stream().flatMap(id -> engine(id).stream()).anyMatch(report -> report.serving() && report.engine().ownWeights());
+  return helps ? " A donor's own copy serves the name %s, but not the id.".formatted(model().manifest().name()) : "";
+}
 }

@@ -161,7 +161,7 @@ GpuMemory gpus = status.gpus();
             return StageOffer.CLOSED;
         }
         if (shard.isEngine()) {
- return status.standardSessions(shard) < shard.engine().slots() ? shard.kvCells() : StageOffer.CLOSED;
+ return status.standardSessions(shard) < shard.engine().slots() ? shard.kvCells() : 0;
 }
 if (shard.kvCells() <= 0) {
             return StageOffer.UNKNOWN;

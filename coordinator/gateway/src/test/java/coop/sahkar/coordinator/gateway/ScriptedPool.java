@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.routing.EngineCriteria;
+import java.util.concurrent.ConcurrentHashMap;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.ModelNames;
@@ -99,6 +100,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     final RecordingUsageService usage = new RecordingUsageService();
     final Map<String, String> endpoints = new LinkedHashMap<>();
+    final Map<String, ShardStatus.Engine> engines = new ConcurrentHashMap<>();
     public final List<Selection> selections = new CopyOnWriteArrayList<>();
     volatile List<String> preferredWorkers = List.of();
     public volatile boolean readsImages;
@@ -175,6 +177,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         usage.reset();
         repairLog = new RepairLog(() -> 0);
         endpoints.clear();
+engines.clear();
         selections.clear();
         released.clear();
         modelFailures.clear();
@@ -260,7 +263,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
             return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
-            if (allows(query.servedBy(), head.getKey()) && !avoid.contains(head.getKey())) {
+            if (allows(query.servedBy(), head.getKey()) && !avoid.contains(head.getKey()) && (!engines.containsKey(head.getKey()) || query.engines().allows(head.getKey(), engine(head.getKey())))) {
                 return found(head.getKey(), head.getValue(), query);
             }
         }
@@ -268,7 +271,9 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                 Problem.Kind.MODEL_INCOMPLETE, "No worker holds blocks [0, 6) of " + NAME + ".");
     }
 
-    /** Lists with account names are ignored. */
+    private ShardStatus.Engine engine(String worker) { return engines.getOrDefault(worker, ShardStatus.Engine.NONE); }
+
+/** Lists with account names are ignored. */
     private boolean allows(List<String> servedBy, String worker) {
         return !standings().isStranger(worker) || standings().allows(servedBy, worker);
     }
@@ -301,7 +306,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         "",
                         Set.of(),
                         List.of(),
-                        KvTerms.FIXED, EngineCriteria.ANY));
+                        KvTerms.FIXED, query.engines()));
     }
 
     @Override
@@ -360,7 +365,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                 new SignedRoute(
                         sealed == null
                                 ? new SealedTicket(ticket, bytes, new byte[] {4}, "key")
-                                : sealed));
+                                : sealed, engine(worker), lastTicketPositions));
     }
 
     @Override

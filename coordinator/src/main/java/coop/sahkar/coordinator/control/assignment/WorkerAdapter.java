@@ -277,7 +277,11 @@ private static ShardStatus engine(EngineReport report) {
                 .build();
     }
 
-    public static ReachState reach(Reach reach) {
+    public static EngineReport engineReport(ShardStatus engine) {
+ return EngineReport.newBuilder().setShard(report(engine).toBuilder().setMaxSessions(engine.engine().slots())).setProduct(engine.engine().product()).setOwnWeights(engine.engine().ownWeights()).build();
+}
+
+public static ReachState reach(Reach reach) {
         return switch (reach) {
             case DIRECT -> ReachState.REACH_STATE_DIRECT;
             case TESTING -> ReachState.REACH_STATE_TESTING;

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.control.models;
 
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import java.util.Collection;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ModelReasoning;
@@ -64,7 +66,7 @@ public final class ModelDemandLoop implements AutoCloseable {
 
     private void tick() {
         wakeUpPending.set(false);
-        demand.due(log.state())
+        demand.due(log.state(), this::isOnlyOnEngines)
                 .forEach(command -> {
                     var _ = log.propose(command);
                 });
@@ -84,7 +86,12 @@ public final class ModelDemandLoop implements AutoCloseable {
         }
     }
 
-    private void storeReasoning(ModelRecord model) {
+    private boolean isOnlyOnEngines(ModelRecord model) {
+  Collection<WorkerPresence> holders = liveness.holders(model.id()).values();
+  return !holders.isEmpty() && holders.stream().allMatch(worker -> worker.engine(model.id()).isPresent());
+}
+
+private void storeReasoning(ModelRecord model) {
         Map<String, String> changes =
                 ModelReasoning.changes(
                         model,

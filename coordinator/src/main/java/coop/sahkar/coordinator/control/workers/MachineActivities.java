@@ -74,7 +74,7 @@ public final class MachineActivities {
     public Activity of(String workerId, boolean lockedOut) {
         WorkerStatus worker = workers.getOrDefault(workerId, WorkerStatus.getDefaultInstance());
         return obstacle(worker, lockedOut)
-                .or(() -> work(worker))
+                .or(() -> engine(worker)).or(() -> work(worker))
                 .orElseGet(() -> idleReason(worker));
     }
 
@@ -113,7 +113,16 @@ public final class MachineActivities {
                 : Optional.empty();
     }
 
-    private Optional<Activity> work(WorkerStatus worker) {
+    private static Optional<Activity> engine(WorkerStatus worker) {
+  if (!worker.getHello().getLendsEngine()) { return Optional.empty(); }
+  if (worker.getGuest()) { return activity(Kind.NONE_ALLOWED, "It is idle, because only members may lend an engine."); }
+  List<String> served = modelsIn(worker, ShardState.SHARD_STATE_SERVING);
+  return served.isEmpty()
+     ? activity(Kind.NONE_ALLOWED, "It is idle, because its engine is down or has none of the pool's models. Its worker's page says which.")
+     : activity(Kind.SERVING, "Its engine serves %s.".formatted(names(served)));
+}
+
+private Optional<Activity> work(WorkerStatus worker) {
         List<String> failed = modelsIn(worker, ShardState.SHARD_STATE_FAILED);
         if (!failed.isEmpty()) {
             return activity(

@@ -1,6 +1,5 @@
 package coop.sahkar.model.capacity;
 
-import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -49,7 +48,7 @@ public final class Outages {
                         " %s, which lends %s, %s."
                                 .formatted(
                                         named ? "Machine " + label(worker) : "A machine",
-                                        ByteSizes.format(PoolCapacity.lentBytes(worker)),
+                                        PoolCapacity.describeLent(worker),
                                         absence(worker)))
                 .collect(Collectors.joining());
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.model.capacity;
 
+import coop.sahkar.proto.ByteSizes;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -47,6 +48,11 @@ public final class PoolCapacity {
     public long lentBytes() {
         return lentBytes;
     }
+
+/** Describes what a worker lends: its memory, or "an engine". */
+public static String describeLent(WorkerStatus worker) {
+  return worker.getHello().getLendsEngine() ? "an engine" : ByteSizes.format(lentBytes(worker));
+}
 
     public int onlineWorkers() {
         return online.size();

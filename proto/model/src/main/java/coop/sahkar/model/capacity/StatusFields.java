@@ -1,5 +1,6 @@
 package coop.sahkar.model.capacity;
 
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -45,7 +46,22 @@ public final class StatusFields {
         return fields;
     }
 
-    private static Map<String, Object> worker(WorkerStatus worker) {
+    /** Lists the models that a worker's external engine serves. */
+public static List<Map<String, Object>> engines(WorkerStatus worker) {
+  return worker.getEnginesList().stream().map(StatusFields::engine).toList();
+}
+
+private static Map<String, Object> engine(EngineReport engine) {
+  Map<String, Object> fields = new LinkedHashMap<>();
+  fields.put("model", engine.getShard().getModelId());
+  fields.put("product", engine.getProduct());
+  fields.put("own_weights", engine.getOwnWeights());
+  fields.put("slots", engine.getShard().getMaxSessions());
+  fields.put("context_length", engine.getShard().getKvCells());
+  return fields;
+}
+
+private static Map<String, Object> worker(WorkerStatus worker) {
         var hello = worker.getHello();
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", hello.getWorkerId());
@@ -72,7 +88,8 @@ public final class StatusFields {
                 worker.getReach().name().replace("REACH_STATE_", "").toLowerCase(Locale.ROOT));
         fields.put("relayed_bytes", worker.getRelayedBytes());
         fields.put("shards", worker.getShardsList().stream().map(StatusFields::shard).toList());
-        fields.put(
+        if (hello.getLendsEngine()) { fields.put("engines", engines(worker)); }
+fields.put(
                 "assigned", worker.getAssignedList().stream().map(StatusFields::assigned).toList());
         Map<String, Object> latencies = new LinkedHashMap<>();
         for (PeerLatency latency : worker.getLatenciesList()) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.page;
 
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.LinkKinds;
@@ -226,7 +227,12 @@ public final class WorkerListing {
         fields.put("weight_bytes_per_second", hello.getDecodeBytesPerSecond());
         fields.put("sessions", sessions);
         fields.put("load_percent", cells == 0 ? 0 : reserved * 100 / cells);
-        fields.put("relayed", isRelayed(worker));
+        if (hello.getLendsEngine()) {
+ long slots = worker.getEnginesList().stream().mapToLong(engine -> engine.getShard().getMaxSessions()).sum();
+ fields.put("load_percent", slots == 0 ? 0 : Math.min(100, sessions * 100L / slots));
+ fields.put("engines", StatusFields.engines(worker));
+}
+fields.put("relayed", isRelayed(worker));
         fields.put(
                 "links",
                 worker.getLatenciesList().stream()

@@ -18,6 +18,7 @@ import { awaitRequest, openDatabase } from "./database.js";
  * @property {string} [responseId] the completion's id, with which it is reported
  * @property {number} [startedAt] Unix time in milliseconds
  * @property {boolean} [guests] whether a guest's machine took part
+ * @property {boolean} [ownWeights] whether a donor's own copy of the weights took part
  * @property {Stage[]} [route] the stages that generate the response
  * @property {{ machine: string, heir: string, first: number }[]} [lost] machines that were replaced
  *     during generation, each with its replacement (`heir`) and the replacement's first layer

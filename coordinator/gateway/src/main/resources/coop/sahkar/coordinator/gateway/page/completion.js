@@ -133,6 +133,7 @@ class ResponseStream {
       this.message.lost = [...(this.message.lost ?? []), ...lost];
       this.message.route = route;
       this.message.guests = this.message.guests || event.guest_workers === true;
+      this.message.ownWeights = this.message.ownWeights || event.own_weights === true;
       this.setStatus(this.message.text ? "" : t("awaitingFirstToken"));
       this.flush(true);
     }

@@ -52,6 +52,12 @@ const POLL_MILLIS = 10_000;
  * @property {boolean} relayed whether other machines reach it through a coordinator
  * @property {Link[]} links to its possible neighbours in a route
  * @property {Shard[]} parts
+ * @property {Engine[]} [engines] present if it lends an external engine instead of memory
+ */
+
+/**
+ * A model that an external engine serves.
+ * @typedef {{ model: string, product: string, own_weights: boolean, slots: number }} Engine
  */
 
 /** @param {Machine} machine */
@@ -94,6 +100,35 @@ function renderLink(machine) {
   );
 }
 
+/** @param {Machine} machine */
+function renderResources(machine) {
+  if (machine.engines) {
+    return [
+      t("externalEngine"),
+      machine.engines.map(({ model, product, own_weights, slots }) =>
+        h(
+          "small",
+          { key: model },
+          t(own_weights ? "engineOwnCopy" : "enginePublished", { product, slots }),
+        ),
+      ),
+    ];
+  }
+  return [
+    formatBytes(machine.memory_bytes),
+    machine.card_bytes > 0 &&
+      h("small", {}, t("gpuMemory", { size: formatBytes(machine.card_bytes) })),
+    h(
+      "small",
+      {},
+      t("threads", { count: machine.threads }),
+      machine.weight_bytes_per_second > 0 &&
+        `, ${t("perSecond", { size: formatBytes(machine.weight_bytes_per_second) })}`,
+    ),
+    machine.library && h("small", {}, h("bdi", {}, machine.library)),
+  ];
+}
+
 /**
  * @param {{ machine: Machine, renderActions?: (machine: Machine) => import("./lib.js").Children }} props
  */
@@ -120,21 +155,7 @@ function MachineRow({ machine, renderActions }) {
         ),
       ),
     ),
-    h(
-      "td",
-      { "data-label": t("resources") },
-      formatBytes(machine.memory_bytes),
-      machine.card_bytes > 0 &&
-        h("small", {}, t("gpuMemory", { size: formatBytes(machine.card_bytes) })),
-      h(
-        "small",
-        {},
-        t("threads", { count: machine.threads }),
-        machine.weight_bytes_per_second > 0 &&
-          `, ${t("perSecond", { size: formatBytes(machine.weight_bytes_per_second) })}`,
-      ),
-      machine.library && h("small", {}, h("bdi", {}, machine.library)),
-    ),
+    h("td", { "data-label": t("resources") }, ...renderResources(machine)),
     h("td", { "data-label": t("link") }, renderLink(machine)),
     h(
       "td",

@@ -58,6 +58,7 @@ export function Ring({ message, streaming }) {
       h("p", { class: "byline" }, t(streaming ? "servedByLive" : "servedBy", { machines: count })),
       message.guests !== undefined &&
         h("p", { class: "served-kind" }, t(message.guests ? "servedByGuests" : "servedByMembers")),
+      message.ownWeights && h("p", { class: "served-kind" }, t("servedByOwnCopy")),
       h(
         "ul",
         { class: "stages" },

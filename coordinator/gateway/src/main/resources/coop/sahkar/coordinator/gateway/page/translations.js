@@ -543,6 +543,16 @@ export const TEXTS = {
   noMachineFound: ["No machine has such a name.", "इस नाम की कोई मशीन नहीं।"],
   threads: ["threads: {count}", "थ्रेड: {count}"],
   gpuMemory: ["{size} of it on GPUs", "इसमें से {size} GPU पर"],
+  externalEngine: ["its own engine", "अपना इंजन"],
+  engineOwnCopy: ["{product}, own copy, slots: {slots}", "{product}, अपनी प्रति, स्लॉट: {slots}"],
+  enginePublished: [
+    "{product}, published file, slots: {slots}",
+    "{product}, प्रकाशित फ़ाइल, स्लॉट: {slots}",
+  ],
+  servedByOwnCopy: [
+    "A donor's own copy of the model answered.",
+    "उत्तर एक दाता के पास की मॉडल की अपनी प्रति ने दिया।",
+  ],
   perSecond: ["{size}/s of weights", "{size}/से. वेट"],
   status_serving: ["serving", "उत्तर देती है"],
   status_preparing: ["downloading its part, {percent}", "अपना हिस्सा ला रही है, {percent}"],

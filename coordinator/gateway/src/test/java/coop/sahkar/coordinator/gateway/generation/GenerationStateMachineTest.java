@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
@@ -296,6 +297,28 @@ class GenerationStateMachineTest {
     }
 
     @Test
+void aGenerationLeavesAnEngineNearTheEndOfItsContext() {
+  GenerateRequest request = GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").setMaxTokens(500).build();
+  machine = new GenerationStateMachine(TIMEOUTS, request, 600, 8192, null, 0);
+  handle(new Event.Start());
+  handle(new Event.Routed(new RouteResult.Found(new SignedRoute(ROUTE_A, new ShardStatus.Engine("vLLM", false, 1), 600))));
+  receive(CALL_A, STARTED);
+  assertThat(receive(CALL_A, token(0))).last().isInstanceOfSatisfying(RoutingAction.AwaitCapacity.class, wait -> assertThat(wait.query().positions()).isEqualTo(600));
+}
+
+@Test
+void aDeclinedRequestQueuesForAFullRouteWithoutAFailure() {
+  handle(new Event.Start());
+  handle(new Event.Routed(new RouteResult.Found(new SignedRoute(ROUTE_A, new ShardStatus.Engine("vLLM", false, 1), POSITIONS))));
+  GenerationEvent.Builder declined = Problems.failedEvent(Problem.inField("min_p", "It lacks min_p."), "").toBuilder();
+  declined.getFailedBuilder().setDeclined(true);
+  assertThat(receive(CALL_A, declined.build())).containsExactly(new RoutingAction.Release(ROUTE_A.ticket()), new RoutingAction.ScheduleRetry(0));
+  handle(new Event.RetryDue());
+  assertThat(handle(new Event.Routed(new RouteResult.NoRoute(Problem.of(Problem.Kind.OVERLOADED, "Full.")))))
+     .singleElement().isInstanceOfSatisfying(RoutingAction.Requeue.class, wait -> assertThat(wait.query().engines().declined()).containsExactly("a"));
+}
+
+@Test
     void anIllegalTransitionThrows() {
         streamFirstToken();
         assertThatIllegalStateException()

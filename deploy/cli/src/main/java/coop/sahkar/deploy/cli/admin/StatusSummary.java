@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.admin;
 
+import java.util.stream.Collectors;
 import coop.sahkar.deploy.cli.admin.StatusReport.Row;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.Outages;
@@ -96,12 +97,12 @@ final class StatusSummary {
             table.row(
                     Outages.name(status, row.worker().getHello().getWorkerId())
                             + StatusReport.guestMark(row.worker()),
-                    ByteSizes.format(PoolCapacity.lentBytes(row.worker())),
+                    PoolCapacity.describeLent(row.worker()),
                     row.model(),
                     row.layers(),
                     row.state());
         }
-        return table.abbreviated(COLUMNS) + omitted(rows.size() - MAX_WORKER_ROWS, "row");
+        return table.abbreviated(COLUMNS) + omitted(rows.size() - MAX_WORKER_ROWS, "row") + StatusReport.engines(status).stream().limit(MAX_WORKER_ROWS).map(StatusSummary::line).collect(Collectors.joining());
     }
 
     /** Failures and transitions first, then serving workers, then those with nothing to do. */
