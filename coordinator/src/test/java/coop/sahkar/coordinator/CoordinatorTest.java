@@ -562,7 +562,8 @@ void anEngineWithAShortContextSharesAModelWithShards() {
   Ticket ring = selectTicket("tiny", 0, Set.of()).ticket();
   assertThat(ring.stages()).extracting(RouteStage::workerId).containsExactly("a", "b");
 
-  assertThat(repair(ring, Weights.ANY, 100)).isInstanceOfSatisfying(RouteResult.Found.class, found -> {
+  assertThat(route("tiny", 500, Set.of(), new EngineCriteria(Weights.ANY, Set.of(), 100))).isInstanceOfSatisfying(RouteResult.Found.class, found -> assertThat(found.route().engine().isPresent()).isTrue());
+assertThat(repair(ring, Weights.ANY, 100)).isInstanceOfSatisfying(RouteResult.Found.class, found -> {
      assertThat(found.route().engine().product()).isEqualTo("Ollama");
      assertThat(found.route().ticket().ticket().maxPositions()).isEqualTo(400);
      assertThat(found.route().positions()).isEqualTo(ring.maxPositions());
