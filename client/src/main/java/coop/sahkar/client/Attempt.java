@@ -138,9 +138,12 @@ final class Attempt {
         return source == null ? OptionalInt.empty() : source.reasoningTokens();
     }
 
-    Optional<String> engine() { Answer source = response; return source == null ? Optional.empty() : source.engine(); }
+    Optional<String> engine() {
+        Answer source = response;
+        return source == null ? Optional.empty() : source.engine();
+    }
 
-/** Converts an exception from the provider. */
+    /** Converts an exception from the provider. */
     Failure failureOf(Throwable thrown) {
         return thrown instanceof InferenceException known
                 ? known.failure()

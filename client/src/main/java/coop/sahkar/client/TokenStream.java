@@ -35,7 +35,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     private final CompletionAccumulator accumulator = new CompletionAccumulator();
     private @Nullable Attempt attempt;
     private OptionalInt reasoningTokens = OptionalInt.empty();
-private Optional<String> engine = Optional.empty();
+    private Optional<String> engine = Optional.empty();
     private boolean advancing;
     private @Nullable TextPiece next;
     private @Nullable Completion completion;
@@ -164,15 +164,18 @@ private Optional<String> engine = Optional.empty();
     }
 
     /**
- * Reads the rest of the stream, if any, and returns the product of the external engine that took
- * part in a pool's response, such as "Ollama".
- *
- * @throws InferenceException if the generation fails
- * @see Answering#ownWeights()
- */
-public Optional<String> engine() { completion(); return engine; }
+     * Reads the rest of the stream, if any, and returns the product of the external engine that
+     * took part in a pool's response, such as "Ollama".
+     *
+     * @throws InferenceException if the generation fails
+     * @see Answering#ownWeights()
+     */
+    public Optional<String> engine() {
+        completion();
+        return engine;
+    }
 
-/** Returns the text received so far, even after a failure. */
+    /** Returns the text received so far, even after a failure. */
     public String textSoFar() {
         return accumulator.text().toString();
     }
@@ -304,7 +307,7 @@ public Optional<String> engine() { completion(); return engine; }
     private void onFinished(Attempt current, AnswerEvent.Finished finished) {
         Completion result = accumulator.toCompletion(current, finished, loop.history());
         reasoningTokens = current.reasoningTokens();
-engine = current.engine();
+        engine = current.engine();
         loop.complete();
         loop.checkNotAborted();
         completion = result;

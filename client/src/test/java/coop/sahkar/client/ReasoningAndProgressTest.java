@@ -1,6 +1,5 @@
 package coop.sahkar.client;
 
-import coop.sahkar.proto.v1.Rerouted;
 import static coop.sahkar.client.FakePool.heartbeat;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -13,6 +12,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.ReasoningBudget;
+import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -123,22 +123,31 @@ class ReasoningAndProgressTest {
     }
 
     @Test
-void aFailoverToADonorsOwnCopyIsReported() throws IOException {
-  FakePool.Script script = (request, out) -> {
-    out.onNext(FakePool.started());
-    out.onNext(FakePool.delta(4, "Hi"));
-    out.onNext(GenerationEvent.newBuilder().setRerouted(Rerouted.newBuilder().setEngine("Ollama").setOwnWeights(true)).build());
-    out.onNext(FakePool.finishedWithStop(1));
-    out.onCompleted();
-  };
-  try (FakePool pool = new FakePool(script); InferenceClient client = InferenceClient.builder().pool(pool.address()).build(); TokenStream stream = client.stream(InferenceRequest.prompt("tiny", "Hi"))) {
-    assertThat(stream.engine()).hasValue("Ollama");
-    assertThat(stream.completion().answering().ownWeights()).isTrue();
-    assertThat(stream.completion().answering().modelId()).isEqualTo("tiny");
-  }
-}
+    void aFailoverToADonorsOwnCopyIsReported() throws IOException {
+        FakePool.Script script =
+                (request, out) -> {
+                    out.onNext(FakePool.started());
+                    out.onNext(FakePool.delta(4, "Hi"));
+                    out.onNext(
+                            GenerationEvent.newBuilder()
+                                    .setRerouted(
+                                            Rerouted.newBuilder()
+                                                    .setEngine("Ollama")
+                                                    .setOwnWeights(true))
+                                    .build());
+                    out.onNext(FakePool.finishedWithStop(1));
+                    out.onCompleted();
+                };
+        try (FakePool pool = new FakePool(script);
+                InferenceClient client = InferenceClient.builder().pool(pool.address()).build();
+                TokenStream stream = client.stream(InferenceRequest.prompt("tiny", "Hi"))) {
+            assertThat(stream.engine()).hasValue("Ollama");
+            assertThat(stream.completion().answering().ownWeights()).isTrue();
+            assertThat(stream.completion().answering().modelId()).isEqualTo("tiny");
+        }
+    }
 
-@Test
+    @Test
     void aPoolGetsAReasoningBudgetOnlyIfOneIsSet() throws IOException {
         FakePool.Script script =
                 (request, out) -> {

@@ -1,19 +1,5 @@
 package coop.sahkar.coordinator;
 
-import java.util.stream.Stream;
-import coop.sahkar.proto.v1.ShardState;
-import coop.sahkar.proto.v1.EngineReport;
-import coop.sahkar.coordinator.routing.EngineCriteria.Weights;
-import coop.sahkar.governance.Role;
-import coop.sahkar.governance.Account;
-import coop.sahkar.governance.AccessPolicy;
-import coop.sahkar.coordinator.state.Encoded;
-import coop.sahkar.coordinator.state.NodeRecord;
-import coop.sahkar.coordinator.state.command.Command;
-import coop.sahkar.coordinator.state.command.ReplicatedLog;
-import coop.sahkar.coordinator.routing.RouteOutlook;
-import coop.sahkar.coordinator.routing.RepairQuery;
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -24,10 +10,21 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.placement.PlacementController;
+import coop.sahkar.coordinator.routing.EngineCriteria;
+import coop.sahkar.coordinator.routing.EngineCriteria.Weights;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
@@ -38,11 +35,13 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
+import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.TicketKey;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
@@ -67,6 +66,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
@@ -498,7 +498,8 @@ class CoordinatorTest {
                         "",
                         Set.of(Capability.ENCODERS),
                         List.of(),
-                        KvTerms.FIXED, EngineCriteria.ANY);
+                        KvTerms.FIXED,
+                        EngineCriteria.ANY);
         assertThat(coordinator.routes().select(query))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -526,100 +527,167 @@ class CoordinatorTest {
     }
 
     @Test
-void anEngineTakesOneSessionPerSlotAndFreesItAtOnce() {
-  String id = publish(1);
-  FakeWorker worker = engine("e", id, 16, 0);
-  awaitReady();
-  List<Ticket> running = Stream.generate(() -> selectTicket("tiny", 400, Set.of()).ticket()).limit(16).toList();
-  worker.serve(engineReport(id, 16, 16));
-  await().until(() -> coordinator.status().getWorkers(0).getEngines(0).getShard().getSessions() == 16);
-  assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
-  assertThat(selectRoute("tiny", 1, Set.of())).as("tokenizing").isInstanceOfSatisfying(RouteResult.Found.class, found -> coordinator.routes().release(found.route().ticket().ticket()));
+    void anEngineTakesOneSessionPerSlotAndFreesItAtOnce() {
+        String id = publish(1);
+        FakeWorker worker = engine("e", id, 16, 0);
+        awaitReady();
+        List<Ticket> running =
+                Stream.generate(() -> selectTicket("tiny", 400, Set.of()).ticket())
+                        .limit(16)
+                        .toList();
+        worker.serve(engineReport(id, 16, 16));
+        await().until(() ->
+                coordinator.status().getWorkers(0).getEngines(0).getShard().getSessions() == 16);
+        assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
+        assertThat(selectRoute("tiny", 1, Set.of()))
+                .as("tokenizing")
+                .isInstanceOfSatisfying(
+                        RouteResult.Found.class,
+                        found -> coordinator.routes().release(found.route().ticket().ticket()));
 
-  coordinator.routes().release(running.getFirst());
-  selectTicket("tiny", 400, Set.of());
-  assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
-  assertThat(problem("tiny", 401).kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
-  assertThat(worker.assignment().getShardsList()).isEmpty();
-  assertThat(coordinator.status().getWorkers(0).getHello().getLendsEngine()).isTrue();
-  assertThat(coordinator.status().getWorkers(0).getMissingCapabilitiesList()).isEmpty();
-}
+        coordinator.routes().release(running.getFirst());
+        selectTicket("tiny", 400, Set.of());
+        assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
+        assertThat(problem("tiny", 401).kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
+        assertThat(worker.assignment().getShardsList()).isEmpty();
+        assertThat(coordinator.status().getWorkers(0).getHello().getLendsEngine()).isTrue();
+        assertThat(coordinator.status().getWorkers(0).getMissingCapabilitiesList()).isEmpty();
+    }
 
-@Test
-void anEngineSlotThatAnotherCoordinatorUsesIsTaken() {
-  engine("e", publish(1), 1, 1);
-  awaitReady();
-  assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
-}
+    @Test
+    void anEngineSlotThatAnotherCoordinatorUsesIsTaken() {
+        engine("e", publish(1), 1, 1);
+        awaitReady();
+        assertThat(problem("tiny", 10).kind()).isEqualTo(Problem.Kind.OVERLOADED);
+    }
 
-@Test
-void anEngineWithAShortContextSharesAModelWithShards() {
-  String id = publish(2);
-  engine("e", id, 4, 0);
-  awaitReady();
-  workers("a", "b");
-  await().until(() -> selectRoute("tiny", 500, Set.of("e")) instanceof RouteResult.Found);
-  Ticket ring = selectTicket("tiny", 0, Set.of()).ticket();
-  assertThat(ring.stages()).extracting(RouteStage::workerId).containsExactly("a", "b");
+    @Test
+    void anEngineWithAShortContextSharesAModelWithShards() {
+        String id = publish(2);
+        engine("e", id, 4, 0);
+        awaitReady();
+        workers("a", "b");
+        await().until(() -> selectRoute("tiny", 500, Set.of("e")) instanceof RouteResult.Found);
+        Ticket ring = selectTicket("tiny", 0, Set.of()).ticket();
+        assertThat(ring.stages()).extracting(RouteStage::workerId).containsExactly("a", "b");
 
-  assertThat(route("tiny", 500, Set.of(), new EngineCriteria(Weights.ANY, Set.of(), 100))).isInstanceOfSatisfying(RouteResult.Found.class, found -> assertThat(found.route().engine().isPresent()).isTrue());
-assertThat(repair(ring, Weights.ANY, 100)).isInstanceOfSatisfying(RouteResult.Found.class, found -> {
-     assertThat(found.route().engine().product()).isEqualTo("Ollama");
-     assertThat(found.route().ticket().ticket().maxPositions()).isEqualTo(400);
-     assertThat(found.route().positions()).isEqualTo(ring.maxPositions());
-  });
-  assertThat(repair(ring, Weights.ANY, 390)).isInstanceOf(RouteResult.NoRoute.class);
-  assertThat(repair(ring, Weights.PUBLISHED, 100)).isInstanceOf(RouteResult.NoRoute.class);
-  assertThat(coordinator.repairs().repair(new RepairQuery(ring, Set.of("b"), 2, RepairQuery.HeadPolicy.KEEP)))
-      .isInstanceOfSatisfying(RouteResult.NoRoute.class, none -> assertThat(none.outlook()).isEqualTo(RouteOutlook.ANOTHER_HEAD));
-  assertThat(route("tiny", 500, Set.of("a"), new EngineCriteria(Weights.ANY, Set.of(), 100))).as("no route could continue it").isInstanceOf(RouteResult.NoRoute.class);
-}
+        assertThat(route("tiny", 500, Set.of(), new EngineCriteria(Weights.ANY, Set.of(), 100)))
+                .isInstanceOfSatisfying(
+                        RouteResult.Found.class,
+                        found -> assertThat(found.route().engine().isPresent()).isTrue());
+        assertThat(repair(ring, Weights.ANY, 100))
+                .isInstanceOfSatisfying(
+                        RouteResult.Found.class,
+                        found -> {
+                            assertThat(found.route().engine().product()).isEqualTo("Ollama");
+                            assertThat(found.route().ticket().ticket().maxPositions())
+                                    .isEqualTo(400);
+                            assertThat(found.route().positions()).isEqualTo(ring.maxPositions());
+                        });
+        assertThat(repair(ring, Weights.ANY, 390)).isInstanceOf(RouteResult.NoRoute.class);
+        assertThat(repair(ring, Weights.PUBLISHED, 100)).isInstanceOf(RouteResult.NoRoute.class);
+        assertThat(
+                        coordinator
+                                .repairs()
+                                .repair(
+                                        new RepairQuery(
+                                                ring, Set.of("b"), 2, RepairQuery.HeadPolicy.KEEP)))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none -> assertThat(none.outlook()).isEqualTo(RouteOutlook.ANOTHER_HEAD));
+        assertThat(route("tiny", 500, Set.of("a"), new EngineCriteria(Weights.ANY, Set.of(), 100)))
+                .as("no route could continue it")
+                .isInstanceOf(RouteResult.NoRoute.class);
+    }
 
-@Test
-void aModelOnlyOnAnEngineHasNoRouteByIdOrAfterADecline() {
-  engine("e", publish(1), 1, 0);
-  awaitReady();
-  await().until(() -> route("tiny", 10, Set.of(), new EngineCriteria(Weights.ANY, Set.of("e"), 1)) instanceof RouteResult.NoRoute(var problem, var outlook)
-      && problem.kind() == Problem.Kind.MODEL_INCOMPLETE && outlook == RouteOutlook.NONE);
-  assertThat(route("tiny", 10, Set.of(), new EngineCriteria(Weights.PUBLISHED, Set.of(), 1)))
-     .isInstanceOfSatisfying(RouteResult.NoRoute.class, none -> assertThat(none.problem().message()).endsWith("A donor's own copy serves the name tiny, but not the id."));
-}
+    @Test
+    void aModelOnlyOnAnEngineHasNoRouteByIdOrAfterADecline() {
+        engine("e", publish(1), 1, 0);
+        awaitReady();
+        await().until(() ->
+                route("tiny", 10, Set.of(), new EngineCriteria(Weights.ANY, Set.of("e"), 1))
+                                instanceof RouteResult.NoRoute(var problem, var outlook)
+                        && problem.kind() == Problem.Kind.MODEL_INCOMPLETE
+                        && outlook == RouteOutlook.NONE);
+        assertThat(route("tiny", 10, Set.of(), new EngineCriteria(Weights.PUBLISHED, Set.of(), 1)))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none ->
+                                assertThat(none.problem().message())
+                                        .endsWith(
+                                                "A donor's own copy serves the name tiny, but not the id."));
+    }
 
-@Test
-void onlyMembersMayLendAnEngine() {
-  String id = publish(1);
-  FakeWorker demoted = engine("e", id, 1, 0);
-  awaitReady();
-  ReplicatedLog log = (ReplicatedLog) coordinator.pool();
-  assertThat(log.propose(new Command.PutAccount(new Account("id-g", "g", Role.GUEST, AccessPolicy.MEMBER, 0)))).isEmpty();
-  for (String worker : List.of("e", "f")) {
-    NodeRecord node = new NodeRecord(coop.sahkar.proto.tls.Role.WORKER, worker, 1, new Encoded(new byte[1]), 0);
-    assertThat(log.propose(new Command.EnrolNode(node.withOwner("id-g"), ""))).isEmpty();
-  }
-  demoted.serve();
-  await().until(() -> !coordinator.models().getFirst().getReady());
+    @Test
+    void onlyMembersMayLendAnEngine() {
+        String id = publish(1);
+        FakeWorker demoted = engine("e", id, 1, 0);
+        awaitReady();
+        ReplicatedLog log = (ReplicatedLog) coordinator.pool();
+        assertThat(
+                        log.propose(
+                                new Command.PutAccount(
+                                        new Account(
+                                                "id-g", "g", Role.GUEST, AccessPolicy.MEMBER, 0))))
+                .isEmpty();
+        for (String worker : List.of("e", "f")) {
+            NodeRecord node =
+                    new NodeRecord(
+                            coop.sahkar.proto.tls.Role.WORKER,
+                            worker,
+                            1,
+                            new Encoded(new byte[1]),
+                            0);
+            assertThat(log.propose(new Command.EnrolNode(node.withOwner("id-g"), ""))).isEmpty();
+        }
+        demoted.serve();
+        await().until(() -> !coordinator.models().getFirst().getReady());
 
-  FakeWorker guest = engine("f", id, 1, 0);
-  await().until(() -> guest.refusal().contains("only members may lend an engine"));
-}
+        FakeWorker guest = engine("f", id, 1, 0);
+        await().until(() -> guest.refusal().contains("only members may lend an engine"));
+    }
 
-private FakeWorker engine(String workerId, String modelId, int slots, int sessions) {
-  FakeWorker worker = new FakeWorker(channel, FakeWorker.hello(workerId).setMemoryBytes(0).setDecodeBytesPerSecond(0).setLendsEngine(true), false);
-  worker.serve(engineReport(modelId, slots, sessions));
-  return worker;
-}
+    private FakeWorker engine(String workerId, String modelId, int slots, int sessions) {
+        FakeWorker worker =
+                new FakeWorker(
+                        channel,
+                        FakeWorker.hello(workerId)
+                                .setMemoryBytes(0)
+                                .setDecodeBytesPerSecond(0)
+                                .setLendsEngine(true),
+                        false);
+        worker.serve(engineReport(modelId, slots, sessions));
+        return worker;
+    }
 
-private static EngineReport.Builder engineReport(String modelId, int slots, int sessions) {
-  EngineReport.Builder engine = EngineReport.newBuilder().setProduct("Ollama").setOwnWeights(true);
-  engine.getShardBuilder().setModelId(modelId).setState(ShardState.SHARD_STATE_SERVING).setKvCells(400).setMaxSessions(slots).setSessions(sessions).getSpanBuilder().setEnd(6);
-  return engine;
-}
+    private static EngineReport.Builder engineReport(String modelId, int slots, int sessions) {
+        EngineReport.Builder engine =
+                EngineReport.newBuilder().setProduct("Ollama").setOwnWeights(true);
+        engine.getShardBuilder()
+                .setModelId(modelId)
+                .setState(ShardState.SHARD_STATE_SERVING)
+                .setKvCells(400)
+                .setMaxSessions(slots)
+                .setSessions(sessions)
+                .getSpanBuilder()
+                .setEnd(6);
+        return engine;
+    }
 
-private RouteResult repair(Ticket ticket, Weights weights, int tokens) {
-  return coordinator.repairs().repair(new RepairQuery(ticket, Set.of("b"), 2, RepairQuery.HeadPolicy.MAY_REPLACE, Set.of(), new EngineCriteria(weights, Set.of(), tokens)));
-}
+    private RouteResult repair(Ticket ticket, Weights weights, int tokens) {
+        return coordinator
+                .repairs()
+                .repair(
+                        new RepairQuery(
+                                ticket,
+                                Set.of("b"),
+                                2,
+                                RepairQuery.HeadPolicy.MAY_REPLACE,
+                                Set.of(),
+                                new EngineCriteria(weights, Set.of(), tokens)));
+    }
 
-private ModelRecord model(String id) {
+    private ModelRecord model(String id) {
         return Objects.requireNonNull(coordinator.pool().state().models().get(id));
     }
 
@@ -653,9 +721,12 @@ private ModelRecord model(String id) {
                 .until(() -> coordinator.models().getFirst().getReady());
     }
 
-    private RouteResult selectRoute(String model, int positions, Set<String> avoid) { return route(model, positions, avoid, EngineCriteria.ANY); }
+    private RouteResult selectRoute(String model, int positions, Set<String> avoid) {
+        return route(model, positions, avoid, EngineCriteria.ANY);
+    }
 
-private RouteResult route(String model, int positions, Set<String> avoid, EngineCriteria engines) {
+    private RouteResult route(
+            String model, int positions, Set<String> avoid, EngineCriteria engines) {
         RouteQuery query =
                 new RouteQuery(
                         model,
@@ -668,7 +739,9 @@ private RouteResult route(String model, int positions, Set<String> avoid, Engine
                         "",
                         Set.of(),
                         List.of(),
-                        KvTerms.FIXED, engines); return coordinator.routes().select(query);
+                        KvTerms.FIXED,
+                        engines);
+        return coordinator.routes().select(query);
     }
 
     private SealedTicket selectTicket(String model, int positions, Set<String> avoid) {

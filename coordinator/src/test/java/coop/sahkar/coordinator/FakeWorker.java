@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.v1.PeerEndpoint;
 import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.PeerLatency;
@@ -29,7 +29,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     public final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
     private final StreamObserver<WorkerMessage> out;
     private long sequence;
-private List<EngineReport> engines = List.of();
+    private List<EngineReport> engines = List.of();
     volatile boolean ended;
     private final boolean defersServing;
 
@@ -137,9 +137,12 @@ private List<EngineReport> engines = List.of();
         }
     }
 
-    synchronized void serve(EngineReport.Builder engine) { engines = List.of(engine.build()); serve(); }
+    synchronized void serve(EngineReport.Builder engine) {
+        engines = List.of(engine.build());
+        serve();
+    }
 
-/** Reports the current assignment as serving. */
+    /** Reports the current assignment as serving. */
     public void serve() {
         serve(assignment());
     }
@@ -147,7 +150,8 @@ private List<EngineReport> engines = List.of();
     private synchronized void serve(Assignment assignment) {
         WorkerReport.Builder report =
                 WorkerReport.newBuilder()
-                        .setSequence(++sequence).addAllEngines(engines)
+                        .setSequence(++sequence)
+                        .addAllEngines(engines)
                         .setGeneration(assignment.getGeneration());
         for (AssignedShard shard : assignment.getShardsList()) {
             report.addShards(

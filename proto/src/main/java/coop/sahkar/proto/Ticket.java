@@ -112,10 +112,23 @@ public record Ticket(
     }
 
     public Ticket withMaxPositions(int positions) {
- return new Ticket(session, epoch, modelId, blockCount, stages, account, positions, expiresAtMillis, generation, required, tailKey, servedBy, kv);
-}
+        return new Ticket(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                positions,
+                expiresAtMillis,
+                generation,
+                required,
+                tailKey,
+                servedBy,
+                kv);
+    }
 
-public boolean images() {
+    public boolean images() {
         return required.contains(Capability.IMAGE_ROWS);
     }
 

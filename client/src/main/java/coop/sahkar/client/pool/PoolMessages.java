@@ -141,7 +141,9 @@ final class PoolMessages {
     static Answering answering(Started started) {
         return new Answering(
                 started.getRequestId(),
-                started.getOwnWeights() ? started.getModelId().replaceFirst("@.*", "") : started.getModelId(),
+                started.getOwnWeights()
+                        ? started.getModelId().replaceFirst("@.*", "")
+                        : started.getModelId(),
                 started.getPromptTokens(),
                 started.getRouteList().stream().map(coop.sahkar.proto.Wire::fromWire).toList());
     }

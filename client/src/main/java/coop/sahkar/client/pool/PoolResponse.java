@@ -1,6 +1,5 @@
 package coop.sahkar.client.pool;
 
-import coop.sahkar.proto.v1.Started;
 import coop.sahkar.client.Progress;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.ToolCall;
@@ -18,6 +17,7 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Started;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.time.Duration;
@@ -65,8 +65,8 @@ final class PoolResponse implements Answer {
     private boolean resuming;
     private OptionalInt reasoningTokens = OptionalInt.empty();
     private int promptTokens;
-private Optional<String> engine = Optional.empty();
-private Started start = Started.getDefaultInstance();
+    private Optional<String> engine = Optional.empty();
+    private Started start = Started.getDefaultInstance();
     private Optional<Progress> latestProgress = Optional.empty();
 
     PoolResponse(Call call, boolean hasFallback, CoordinatorRing ring, Time time) {
@@ -116,7 +116,10 @@ private Started start = Started.getDefaultInstance();
         return reasoningTokens;
     }
 
-@Override public Optional<String> engine() { return engine; }
+    @Override
+    public Optional<String> engine() {
+        return engine;
+    }
 
     @Override
     public String takeReasoning() {
@@ -168,9 +171,12 @@ private Started start = Started.getDefaultInstance();
                 promptTokens = event.getStarted().getPromptTokens();
                 latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
                 start = first ? event.getStarted() : start;
-AnswerEvent changed = onRoute(event.getStarted().getEngine(), event.getStarted().getOwnWeights());
-yield first ? new AnswerEvent.Started(PoolMessages.answering(start)) : changed; }
-case REROUTED -> onRoute(event.getRerouted().getEngine(), event.getRerouted().getOwnWeights());
+                AnswerEvent changed =
+                        onRoute(event.getStarted().getEngine(), event.getStarted().getOwnWeights());
+                yield first ? new AnswerEvent.Started(PoolMessages.answering(start)) : changed;
+            }
+            case REROUTED ->
+                    onRoute(event.getRerouted().getEngine(), event.getRerouted().getOwnWeights());
             case DELTA -> onDelta(event.getDelta());
             case FINISHED -> onFinished(event.getFinished());
             case PREFILLED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
@@ -178,14 +184,16 @@ case REROUTED -> onRoute(event.getRerouted().getEngine(), event.getRerouted().ge
     }
 
     /** Announces the start again if a donor's own copy takes over from the published file. */
-private AnswerEvent onRoute(String product, boolean ownWeights) {
-  engine = product.isEmpty() ? engine : Optional.of(product);
-  if (!ownWeights || start.getOwnWeights()) { return new AnswerEvent.Alive(); }
-  start = start.toBuilder().setOwnWeights(true).build();
-  return new AnswerEvent.Started(PoolMessages.answering(start));
-}
+    private AnswerEvent onRoute(String product, boolean ownWeights) {
+        engine = product.isEmpty() ? engine : Optional.of(product);
+        if (!ownWeights || start.getOwnWeights()) {
+            return new AnswerEvent.Alive();
+        }
+        start = start.toBuilder().setOwnWeights(true).build();
+        return new AnswerEvent.Started(PoolMessages.answering(start));
+    }
 
-private AnswerEvent onDelta(Delta delta) {
+    private AnswerEvent onDelta(Delta delta) {
         return new AnswerEvent.Piece(
                 new TextPiece(
                         output.read(delta.getText()),

@@ -67,9 +67,11 @@ public interface Answer {
     }
 
     /** Returns the product of a pool's external engine that took part, such as "Ollama". */
-default Optional<String> engine() { return Optional.empty(); }
+    default Optional<String> engine() {
+        return Optional.empty();
+    }
 
-/** Returns the latest progress that the provider has reported. */
+    /** Returns the latest progress that the provider has reported. */
     default Optional<Progress> progress() {
         return Optional.empty();
     }

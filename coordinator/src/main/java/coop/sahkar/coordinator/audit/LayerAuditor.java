@@ -164,8 +164,10 @@ public final class LayerAuditor {
                 .forEach((id, presence) -> {
                     WorkerRecord record = state.workers().get(id);
                     if (record == null || presence.traits().lendsEngine()) {
- workers.remove(id); // no witness can check an engine
- return; } CheckedWorker worker =
+                        workers.remove(id); // no witness can check an engine
+                        return;
+                    }
+                    CheckedWorker worker =
                             workers.computeIfAbsent(id, _ -> new CheckedWorker(presence));
                     worker.observe(presence, now);
                     worker.account =

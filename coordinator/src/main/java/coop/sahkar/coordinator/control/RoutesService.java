@@ -89,7 +89,13 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
                 current.session(), current.modelId(), epoch, List.copyOf(lost), cause.message());
         Set<String> preferred = Set.copyOf(request.getPreferredWorkersList());
         return switch (repairs.repair(
-                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.KEEP, preferred, EngineCriteria.NONE))) {
+                new RepairQuery(
+                        current,
+                        lost,
+                        epoch,
+                        RepairQuery.HeadPolicy.KEEP,
+                        preferred,
+                        EngineCriteria.NONE))) {
             case RouteResult.Found(var route) ->
                     RepairReply.newBuilder().setNext(Tickets.toWire(route.ticket())).build();
             case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) -> {

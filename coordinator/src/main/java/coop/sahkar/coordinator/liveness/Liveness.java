@@ -58,13 +58,13 @@ public final class Liveness {
     }
 
     /** Like {@link #snapshot}, without the models that external engines serve. */
-public SortedMap<String, WorkerPresence> snapshotWithoutEngines() {
-  SortedMap<String, WorkerPresence> workers = snapshot();
-  workers.replaceAll((_, worker) -> worker.withoutEngines());
-  return workers;
-}
+    public SortedMap<String, WorkerPresence> snapshotWithoutEngines() {
+        SortedMap<String, WorkerPresence> workers = snapshot();
+        workers.replaceAll((_, worker) -> worker.withoutEngines());
+        return workers;
+    }
 
-/**
+    /**
      * Returns the status of the workers that serve or are preparing a shard of the model, by id. A
      * guest is left out if it claims to serve a model that it is not assigned.
      */
@@ -225,7 +225,8 @@ public SortedMap<String, WorkerPresence> snapshotWithoutEngines() {
             return false;
         }
         return state.placement().of(id).isEmpty()
-                && !worker.traits().lendsEngine() && !checks.findings(id).cleared()
+                && !worker.traits().lendsEngine()
+                && !checks.findings(id).cleared()
                 && standings(state).needsFirstCheck(id);
     }
 

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.liveness;
 
-import java.util.stream.Stream;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import java.util.HashMap;
@@ -8,6 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
+import java.util.stream.Stream;
 
 /**
  * Corrects one worker's last load report for sessions that this coordinator routed to it: adds
@@ -33,9 +33,9 @@ final class Reservations {
     private final SequencedMap<SessionId, Reservation> released = new LinkedHashMap<>();
 
     /** By external engine, the part of its last report that this coordinator has routed. */
-private final Map<ShardKey, UnreportedLoad> ownInReport = new HashMap<>();
+    private final Map<ShardKey, UnreportedLoad> ownInReport = new HashMap<>();
 
-private static final class Reservation {
+    private static final class Reservation {
         final int epoch;
         final List<ShardKey> shards;
         final int positions;
@@ -106,9 +106,11 @@ private static final class Reservation {
     }
 
     void onReport(List<ShardStatus> shards, long nowMillis) {
- ended.clear();
- ownInReport.clear();
- shards.stream().filter(ShardStatus::isEngine).forEach(engine -> ownInReport.put(engine.key(), ownLoad(engine)));
+        ended.clear();
+        ownInReport.clear();
+        shards.stream()
+                .filter(ShardStatus::isEngine)
+                .forEach(engine -> ownInReport.put(engine.key(), ownLoad(engine)));
         released.values()
                 .removeIf(old -> ++old.reportsSinceRelease > STALE_REPORTS && !old.mayStillRun);
         for (Reservation reservation : active.values()) {
@@ -117,22 +119,32 @@ private static final class Reservation {
     }
 
     /**
- * Counts every session that a report may include. An engine has few slots, so none may stay
- * taken by a session that has ended; if the count is too high, the head reports that it is full.
- */
-private UnreportedLoad ownLoad(ShardStatus engine) {
-  UnreportedLoad own = Stream.concat(active.values().stream(), released.values().stream().filter(old -> old.reportsSinceRelease == 0))
-      .filter(reservation -> reservation.shards.contains(engine.key()))
-      .map(reservation -> reservation.times(1))
-      .reduce(UnreportedLoad.NONE, UnreportedLoad::plus);
-  return new UnreportedLoad(Math.min(own.sessions(), engine.sessions()), 0, Math.min(own.flexSessions(), engine.flex().sessions()), 0);
-}
+     * Counts every session that a report may include. An engine has few slots, so none may stay
+     * taken by a session that has ended; if the count is too high, the head reports that it is
+     * full.
+     */
+    private UnreportedLoad ownLoad(ShardStatus engine) {
+        UnreportedLoad own =
+                Stream.concat(
+                                active.values().stream(),
+                                released.values().stream()
+                                        .filter(old -> old.reportsSinceRelease == 0))
+                        .filter(reservation -> reservation.shards.contains(engine.key()))
+                        .map(reservation -> reservation.times(1))
+                        .reduce(UnreportedLoad.NONE, UnreportedLoad::plus);
+        return new UnreportedLoad(
+                Math.min(own.sessions(), engine.sessions()),
+                0,
+                Math.min(own.flexSessions(), engine.flex().sessions()),
+                0);
+    }
 
-/** Drops all reservations: a worker that reattached holds none of these sessions. */
+    /** Drops all reservations: a worker that reattached holds none of these sessions. */
     void clear() {
         active.clear();
         released.clear();
-        ended.clear(); ownInReport.clear();
+        ended.clear();
+        ownInReport.clear();
     }
 
     /**
@@ -158,8 +170,11 @@ private UnreportedLoad ownLoad(ShardStatus engine) {
             return Map.of();
         }
         Map<ShardKey, UnreportedLoad> all = new HashMap<>(ended);
-        ownInReport.forEach((engine, own) -> all.put(engine, new UnreportedLoad(-own.sessions(), 0, -own.flexSessions(), 0)));
-for (Reservation reservation : active.values()) { if (!reservation.reported || reservation.shards.stream().anyMatch(ownInReport::containsKey)) {
+        ownInReport.forEach((engine, own) ->
+                all.put(engine, new UnreportedLoad(-own.sessions(), 0, -own.flexSessions(), 0)));
+        for (Reservation reservation : active.values()) {
+            if (!reservation.reported
+                    || reservation.shards.stream().anyMatch(ownInReport::containsKey)) {
                 UnreportedLoad delta = reservation.times(1);
                 reservation.shards.forEach(shard -> all.merge(shard, delta, UnreportedLoad::plus));
             }

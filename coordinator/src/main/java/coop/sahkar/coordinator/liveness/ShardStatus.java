@@ -53,29 +53,74 @@ public record ShardStatus(
         TurnCounts turns,
         @Nullable ReasoningSupport reasoning,
         Flex flex,
- Engine engine) {
+        Engine engine) {
 
     /** Fewer positions are quickly recomputed. */
     private static final int LONG_CHAT_POSITIONS = 4096;
 
-/**
- * An inference server that a donor lends. Its {@code kvCells} are the context of one slot.
- *
- * @param product such as "Ollama"
- * @param ownWeights whether its weights may differ from the published file
- * @param slots how many sessions it runs at once
- */
-public record Engine(String product, boolean ownWeights, int slots) {
-    /** The worker computes the shard itself. */
-    public static final Engine NONE = new Engine("", false, 0);
+    /**
+     * An inference server that a donor lends. Its {@code kvCells} are the context of one slot.
+     *
+     * @param product such as "Ollama"
+     * @param ownWeights whether its weights may differ from the published file
+     * @param slots how many sessions it runs at once
+     */
+    public record Engine(String product, boolean ownWeights, int slots) {
+        /** The worker computes the shard itself. */
+        public static final Engine NONE = new Engine("", false, 0);
 
-    public boolean isPresent() { return slots > 0; }
-}
+        public boolean isPresent() {
+            return slots > 0;
+        }
+    }
 
-/** Creates the status of a shard that the worker computes itself. */
-public ShardStatus(String modelId, Span span, Phase phase, long bytesDone, long bytesTotal, String failure, int kvCells, int kvReserved, int sessions, int queuedRows, int decodeMicros, long rowsComputed, TokenTimings timings, RepairStats repairStats, PrefixCacheStats prefixCache, Draft draft, Projector projector, @Nullable StageTime batchTimes, TurnCounts turns, @Nullable ReasoningSupport reasoning, Flex flex) {
-  this(modelId, span, phase, bytesDone, bytesTotal, failure, kvCells, kvReserved, sessions, queuedRows, decodeMicros, rowsComputed, timings, repairStats, prefixCache, draft, projector, batchTimes, turns, reasoning, flex, Engine.NONE);
-}
+    /** Creates the status of a shard that the worker computes itself. */
+    public ShardStatus(
+            String modelId,
+            Span span,
+            Phase phase,
+            long bytesDone,
+            long bytesTotal,
+            String failure,
+            int kvCells,
+            int kvReserved,
+            int sessions,
+            int queuedRows,
+            int decodeMicros,
+            long rowsComputed,
+            TokenTimings timings,
+            RepairStats repairStats,
+            PrefixCacheStats prefixCache,
+            Draft draft,
+            Projector projector,
+            @Nullable StageTime batchTimes,
+            TurnCounts turns,
+            @Nullable ReasoningSupport reasoning,
+            Flex flex) {
+        this(
+                modelId,
+                span,
+                phase,
+                bytesDone,
+                bytesTotal,
+                failure,
+                kvCells,
+                kvReserved,
+                sessions,
+                queuedRows,
+                decodeMicros,
+                rowsComputed,
+                timings,
+                repairStats,
+                prefixCache,
+                draft,
+                projector,
+                batchTimes,
+                turns,
+                reasoning,
+                flex,
+                Engine.NONE);
+    }
 
     /**
      * The part of the load that is idle-only work.
@@ -169,9 +214,11 @@ public ShardStatus(String modelId, Span span, Phase phase, long bytesDone, long 
         return new ShardKey(modelId, span);
     }
 
-    public boolean isEngine() { return engine.isPresent(); }
+    public boolean isEngine() {
+        return engine.isPresent();
+    }
 
-/** True if the shard accepts sessions. */
+    /** True if the shard accepts sessions. */
     public boolean serving() {
         return phase == Phase.SERVING;
     }

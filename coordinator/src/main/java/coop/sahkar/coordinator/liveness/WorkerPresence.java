@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.liveness;
 
-import java.util.Optional;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * A worker's liveness and last report, as this coordinator sees them.
@@ -10,7 +10,8 @@ import java.util.Map;
  * @param workerId the worker's id
  * @param state the liveness state
  * @param lastHeardMillis the time of its last message, on the caller's monotonic clock
- * @param shards its shards and its external engine's models as last reported; empty unless it is connected
+ * @param shards its shards and its external engine's models as last reported; empty unless it is
+ *     connected
  * @param generation the newest placement generation it has acknowledged
  * @param unreported the load that its last report does not reflect yet, by shard
  * @param reach how other workers reach it
@@ -117,17 +118,33 @@ public record WorkerPresence(
     }
 
     /** Returns this presence as placement and downloads see it: an engine holds no shard. */
-public WorkerPresence withoutEngines() {
-  return shards.stream().noneMatch(ShardStatus::isEngine) ? this : new WorkerPresence(workerId, state, lastHeardMillis,
-    shards.stream().filter(shard -> !shard.isEngine()).toList(), generation, unreported, reach, endpoint, onDisk, diskBytes, gpus, traits, prefetches);
-}
+    public WorkerPresence withoutEngines() {
+        return shards.stream().noneMatch(ShardStatus::isEngine)
+                ? this
+                : new WorkerPresence(
+                        workerId,
+                        state,
+                        lastHeardMillis,
+                        shards.stream().filter(shard -> !shard.isEngine()).toList(),
+                        generation,
+                        unreported,
+                        reach,
+                        endpoint,
+                        onDisk,
+                        diskBytes,
+                        gpus,
+                        traits,
+                        prefetches);
+    }
 
-/** Returns the report of the external engine with which the worker serves a model. */
-public Optional<ShardStatus> engine(String modelId) {
-  return shards.stream().filter(shard -> shard.isEngine() && shard.modelId().equals(modelId)).findFirst();
-}
+    /** Returns the report of the external engine with which the worker serves a model. */
+    public Optional<ShardStatus> engine(String modelId) {
+        return shards.stream()
+                .filter(shard -> shard.isEngine() && shard.modelId().equals(modelId))
+                .findFirst();
+    }
 
-/** Returns the shard's load that the last report does not reflect yet. */
+    /** Returns the shard's load that the last report does not reflect yet. */
     public UnreportedLoad unreported(ShardStatus shard) {
         return unreported.getOrDefault(shard.key(), UnreportedLoad.NONE);
     }

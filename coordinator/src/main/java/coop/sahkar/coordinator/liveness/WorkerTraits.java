@@ -21,7 +21,8 @@ public record WorkerTraits(
         boolean stopsSoon,
         int unloadIdleSeconds,
         long stayMillis,
-        ModelFilter models, boolean lendsEngine) {
+        ModelFilter models,
+        boolean lendsEngine) {
 
     /** The stay of a worker that has hardly ever left. */
     public static final long UNLIMITED_STAY = Long.MAX_VALUE;
@@ -51,7 +52,8 @@ public record WorkerTraits(
                 stopsSoon,
                 unloadIdleSeconds,
                 UNLIMITED_STAY,
-                ModelFilter.ALL, false);
+                ModelFilter.ALL,
+                false);
     }
 
     /** Returns the traits of a worker without a schedule or a list of architectures. */
@@ -70,19 +72,42 @@ public record WorkerTraits(
                 newStopsSoon,
                 newUnloadIdleSeconds,
                 stayMillis,
-                 models, lendsEngine);
+                models,
+                lendsEngine);
     }
 
     public WorkerTraits withStay(long millis) {
         return new WorkerTraits(
-                capabilities, architectures, stopsSoon, unloadIdleSeconds, millis,  models, lendsEngine);
+                capabilities,
+                architectures,
+                stopsSoon,
+                unloadIdleSeconds,
+                millis,
+                models,
+                lendsEngine);
     }
 
     public WorkerTraits withModels(ModelFilter filter) {
         return new WorkerTraits(
-                capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, filter, lendsEngine); }
+                capabilities,
+                architectures,
+                stopsSoon,
+                unloadIdleSeconds,
+                stayMillis,
+                filter,
+                lendsEngine);
+    }
 
-public WorkerTraits withEngine(boolean lends) { return new WorkerTraits(capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, models, lends); }
+    public WorkerTraits withEngine(boolean lends) {
+        return new WorkerTraits(
+                capabilities,
+                architectures,
+                stopsSoon,
+                unloadIdleSeconds,
+                stayMillis,
+                models,
+                lends);
+    }
 
     /** True if its connections last long enough for a stage of a primary chain. */
     public boolean isSteady() {

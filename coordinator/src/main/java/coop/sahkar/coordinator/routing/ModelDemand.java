@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.routing;
 
-import java.util.function.Predicate;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.PoolState;
@@ -11,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 
 /**
  * Collects the requests that one coordinator gets for each model, and turns them into the few log
@@ -79,10 +79,15 @@ public final class ModelDemand {
     }
 
     /** Returns the commands to propose now. One that is lost is repeated if requests go on. */
-    public List<UseModel> due(PoolState state) { return due(state, _ -> false); }
+    public List<UseModel> due(PoolState state) {
+        return due(state, _ -> false);
+    }
 
-/** Like {@link #due(PoolState)}; a model that {@code needsNoLoad} is loaded only once a request waits. */
-public synchronized List<UseModel> due(PoolState state, Predicate<ModelRecord> needsNoLoad) {
+    /**
+     * Like {@link #due(PoolState)}; a model that {@code needsNoLoad} is loaded only once a request
+     * waits.
+     */
+    public synchronized List<UseModel> due(PoolState state, Predicate<ModelRecord> needsNoLoad) {
         long now = unixMillis.getAsLong();
         List<UseModel> commands = new ArrayList<>();
         byModel.entrySet()

@@ -1,9 +1,8 @@
 package coop.sahkar.coordinator.routing;
 
-import coop.sahkar.coordinator.liveness.WorkerPresence;
-import java.util.SortedMap;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ScanCache;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.Problem;
@@ -11,6 +10,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.ModelState;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.SortedMap;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 
@@ -81,7 +81,8 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
             if (outlook == RouteOutlook.LOADING || allowed.isPlacedOnlyWithGuests()) {
                 return new RouteResult.NoRoute(problem, outlook);
             }
-            Availability availability = availability(allowed, request.engines()); return switch (availability.state()) {
+            Availability availability = availability(allowed, request.engines());
+            return switch (availability.state()) {
                 case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
                 case MODEL_STATE_READY -> selector.select(request); // It may have just become so.
                 default -> new RouteResult.NoRoute(problem, outlook);
@@ -114,7 +115,8 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         if (allowed.isPlacedOnlyWithGuests()) {
             return result;
         }
-        Availability availability = availability(allowed, query.engines()); if (availability.isUnloaded()) {
+        Availability availability = availability(allowed, query.engines());
+        if (availability.isUnloaded()) {
             return loading(availability);
         }
         boolean reloading =
@@ -130,12 +132,24 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     }
 
     /** A list of accounts waits for the whole model's load, since no shard is placed for it. */
-    private Availability availability(AllowedWorkers allowed, EngineCriteria engines) { ModelRecord model = allowed.model();
-SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
-holders.values().removeIf(worker -> worker.engine(model.id()).filter(report -> !allowed.contains(worker.workerId()) || !engines.allows(worker.workerId(), report.engine())).isPresent());
-return Availability.of(allowed.state(), model, holders, id -> allowed.namesAccounts() || allowed.contains(id),
-                        plan,
-                        unixMillis.getAsLong());
+    private Availability availability(AllowedWorkers allowed, EngineCriteria engines) {
+        ModelRecord model = allowed.model();
+        SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+        holders.values()
+                .removeIf(worker ->
+                        worker.engine(model.id())
+                                .filter(report ->
+                                        !allowed.contains(worker.workerId())
+                                                || !engines.allows(
+                                                        worker.workerId(), report.engine()))
+                                .isPresent());
+        return Availability.of(
+                allowed.state(),
+                model,
+                holders,
+                id -> allowed.namesAccounts() || allowed.contains(id),
+                plan,
+                unixMillis.getAsLong());
     }
 
     /**
@@ -144,7 +158,9 @@ return Availability.of(allowed.state(), model, holders, id -> allowed.namesAccou
      */
     public boolean isServed(ModelRecord model) {
         AllowedWorkers byDefault = allowed(model, List.of());
-        return (byDefault.isPlacedOnlyWithGuests() ? availability(model) : availability(byDefault, EngineCriteria.ANY))
+        return (byDefault.isPlacedOnlyWithGuests()
+                        ? availability(model)
+                        : availability(byDefault, EngineCriteria.ANY))
                 .readiness()
                 .ready();
     }

@@ -83,7 +83,8 @@ public final class PoolRouteRepairer implements RouteRepairer {
                                 liveness.clockMillis()));
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
         RouteRequirements needs =
-                new RouteRequirements(allowed, holders, current.required(), current.kv(), request.engines());
+                new RouteRequirements(
+                        allowed, holders, current.required(), current.kv(), request.engines());
         Repair repair = new Repair(request, needs);
         List<RouteStage> surviving = surviving(repair, request.lost());
         List<StageOffer> candidates = needs.candidates(ShardStatus.Phase.SERVING);
@@ -115,20 +116,21 @@ public final class PoolRouteRepairer implements RouteRepairer {
         Ticket current = repair.query().current();
         return current.stages().stream()
                 .filter(stage -> repair.needs().allows(stage.workerId(), stage.span()))
-                .filter(stage -> !excluded.contains(stage.workerId())).filter(stage -> !mayBeUnreportedEngine(repair, stage))
+                .filter(stage -> !excluded.contains(stage.workerId()))
+                .filter(stage -> !mayBeUnreportedEngine(repair, stage))
                 .filter(stage -> stillHoldsSession(liveness.of(stage.workerId()), current, stage))
                 .map(stage -> withCurrentEndpoint(liveness.of(stage.workerId()), stage))
                 .toList();
     }
 
     /** Until a worker without shards has reported, it is unknown which weights it has. */
-private boolean mayBeUnreportedEngine(Repair repair, RouteStage stage) {
-  return repair.query().current().stages().size() == 1
-     && liveness.of(stage.workerId()).state() == State.AWAITED
-     && repair.needs().state().placement().of(stage.workerId()).isEmpty();
-}
+    private boolean mayBeUnreportedEngine(Repair repair, RouteStage stage) {
+        return repair.query().current().stages().size() == 1
+                && liveness.of(stage.workerId()).state() == State.AWAITED
+                && repair.needs().state().placement().of(stage.workerId()).isEmpty();
+    }
 
-private static List<StageOffer> without(List<StageOffer> offers, Set<String> workers) {
+    private static List<StageOffer> without(List<StageOffer> offers, Set<String> workers) {
         return offers.stream().filter(offer -> !workers.contains(offer.workerId())).toList();
     }
 
@@ -136,9 +138,16 @@ private static List<StageOffer> without(List<StageOffer> offers, Set<String> wor
         RepairQuery request = repair.query();
         if (request.headPolicy() == RepairQuery.HeadPolicy.KEEP) {
             // The gateway may also move the session to an engine, which a head cannot do.
-RouteRequirements any = repair.needs().withEngines(new EngineCriteria(EngineCriteria.Weights.ANY, Set.of(), Math.max(1, request.current().kv().expectedTokens())));
-List<StageOffer> offers = any.capable(any.candidates(ShardStatus.Phase.SERVING));
-if (route(new Repair(request, any), surviving, without(offers, request.lost()), false).isPresent()) {
+            RouteRequirements any =
+                    repair.needs()
+                            .withEngines(
+                                    new EngineCriteria(
+                                            EngineCriteria.Weights.ANY,
+                                            Set.of(),
+                                            Math.max(1, request.current().kv().expectedTokens())));
+            List<StageOffer> offers = any.capable(any.candidates(ShardStatus.Phase.SERVING));
+            if (route(new Repair(request, any), surviving, without(offers, request.lost()), false)
+                    .isPresent()) {
                 return RouteOutlook.ANOTHER_HEAD;
             }
         } else if (hasRouteViaSuspects(repair, all)) {

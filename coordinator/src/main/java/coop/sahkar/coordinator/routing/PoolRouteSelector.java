@@ -121,7 +121,11 @@ public final class PoolRouteSelector implements RouteSelector {
         int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
                 new RouteRequirements(
-                        allowed, holders, required(request, allowed, holders), request.kv(), request.engines());
+                        allowed,
+                        holders,
+                        required(request, allowed, holders),
+                        request.kv(),
+                        request.engines());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -143,7 +147,9 @@ public final class PoolRouteSelector implements RouteSelector {
                         .withOneWorker(model.minStages() <= 1);
         List<StageOffer> draining = needs.capable(candidates(needs, request, Phase.DRAINING));
         Optional<Router.Route> route =
-                exceedsEveryRoute(needs, offers, positions) ? Optional.empty() : search(needs, offers, draining, request.session() != null, terms);
+                exceedsEveryRoute(needs, offers, positions)
+                        ? Optional.empty()
+                        : search(needs, offers, draining, request.session() != null, terms);
         if (route.isEmpty()) {
             return new RouteResult.NoRoute(
                     needs.unsupported(candidates)
@@ -154,12 +160,15 @@ public final class PoolRouteSelector implements RouteSelector {
     }
 
     /** A session starts on an engine that it may outgrow only if it could then move on. */
-private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffer> offers, int positions) {
-  return offers.stream().anyMatch(o -> o.kvCells() < positions && needs.engine(o.workerId()).isPresent())
-      && maxPositions(needs, offers, positions) < positions;
-}
+    private static boolean exceedsEveryRoute(
+            RouteRequirements needs, List<StageOffer> offers, int positions) {
+        return offers.stream()
+                        .anyMatch(o ->
+                                o.kvCells() < positions && needs.engine(o.workerId()).isPresent())
+                && maxPositions(needs, offers, positions) < positions;
+    }
 
-/**
+    /**
      * Finds the cheapest route, through outgoing shards, or unsteady, doubtful or leaving workers,
      * only if it must.
      *
@@ -238,7 +247,9 @@ private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffe
         return needs.candidates(phase).stream()
                 .filter(o -> !request.avoid().contains(o.workerId()))
                 .map(o ->
-                        session == null || needs.engine(o.workerId()).isPresent() ? o : o.plusReserved(reservedPositions(o, session, needs.model())))
+                        session == null || needs.engine(o.workerId()).isPresent()
+                                ? o
+                                : o.plusReserved(reservedPositions(o, session, needs.model())))
                 .toList();
     }
 
@@ -289,18 +300,18 @@ private static boolean exceedsEveryRoute(RouteRequirements needs, List<StageOffe
             return restriction.get();
         }
         Readiness readiness =
-                Readiness.of(
-                        needs.state(),
-                        model,
-                        needs.usable(),
-                        shortfalls.apply(model.id()));
+                Readiness.of(needs.state(), model, needs.usable(), shortfalls.apply(model.id()));
         MarkedText message =
                 readiness.ready()
                         ? MarkedText.format(
                                 "No chain of workers is left for %s once the failed ones are left out.",
                                 model.manifest().name())
                         : readiness.explanation();
-        return new Problem(Problem.Kind.MODEL_INCOMPLETE, MarkedText.format("%s%s", message, needs.ownCopyHint()), "", RETRY_MILLIS);
+        return new Problem(
+                Problem.Kind.MODEL_INCOMPLETE,
+                MarkedText.format("%s%s", message, needs.ownCopyHint()),
+                "",
+                RETRY_MILLIS);
     }
 
     private static Problem textOnly(ModelRecord model) {

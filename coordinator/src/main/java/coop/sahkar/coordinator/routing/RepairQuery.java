@@ -14,7 +14,12 @@ import java.util.Set;
  * @param engines the external engines that may take over the whole route
  */
 public record RepairQuery(
-        Ticket current, Set<String> lost, int epoch, HeadPolicy headPolicy, Set<String> preferred, EngineCriteria engines) {
+        Ticket current,
+        Set<String> lost,
+        int epoch,
+        HeadPolicy headPolicy,
+        Set<String> preferred,
+        EngineCriteria engines) {
     /** Whether a surviving head may be replaced. */
     public enum HeadPolicy {
         /** The head stays: it made the request and drives the session. */

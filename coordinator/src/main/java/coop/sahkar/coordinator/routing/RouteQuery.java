@@ -38,7 +38,8 @@ public record RouteQuery(
         String cacheScope,
         Set<Capability> needs,
         List<String> servedBy,
-        KvTerms kv, EngineCriteria engines) {
+        KvTerms kv,
+        EngineCriteria engines) {
 
     /**
      * The bonus for keeping a stage that holds the session, in microseconds per token, so that
@@ -72,7 +73,8 @@ public record RouteQuery(
                 "",
                 Set.of(),
                 List.of(),
-                KvTerms.FIXED, EngineCriteria.ANY);
+                KvTerms.FIXED,
+                EngineCriteria.ANY);
     }
 
     /** Returns a copy that resumes a session cached on {@code holders}. */
@@ -100,7 +102,9 @@ public record RouteQuery(
                 epoch,
                 scope,
                 needs,
-                servedBy, kv, engines);
+                servedBy,
+                kv,
+                engines);
     }
 
     public RouteQuery withKv(KvTerms terms) {
@@ -123,7 +127,9 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 needs,
-                servedBy, kv, engines);
+                servedBy,
+                kv,
+                engines);
     }
 
     boolean isPaused() {
@@ -141,7 +147,9 @@ public record RouteQuery(
                 epoch,
                 cacheScope,
                 needs,
-                accounts, kv, engines);
+                accounts,
+                kv,
+                engines);
     }
 
     long affinityBonusMicros() {
@@ -175,6 +183,8 @@ public record RouteQuery(
                 last,
                 cacheScope,
                 newNeeds,
-                servedBy, terms, engines);
+                servedBy,
+                terms,
+                engines);
     }
 }

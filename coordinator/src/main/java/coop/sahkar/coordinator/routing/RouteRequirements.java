@@ -30,7 +30,8 @@ record RouteRequirements(
         AllowedWorkers allowed,
         SortedMap<String, WorkerPresence> holders,
         Set<Capability> required,
-        KvTerms kv, EngineCriteria engines) {
+        KvTerms kv,
+        EngineCriteria engines) {
     private static final int MAX_NAMED_WORKERS = 3;
     static final int RETRY_MILLIS = 1000;
 
@@ -46,19 +47,27 @@ record RouteRequirements(
     List<StageOffer> candidates(ShardStatus.Phase phase) {
 
         return StageOffers.of(state(), model(), holders, phase, kv.flex()).stream()
-                .filter(offer -> mayUse(offer.workerId())).toList(); }
+                .filter(offer -> mayUse(offer.workerId()))
+                .toList();
+    }
 
-/** True if {@code served_by} allows the worker, and the request its external engine. */
-boolean mayUse(String workerId) {
-  return allowed.contains(workerId) && engine(workerId).map(report -> engines.allows(workerId, report.engine())).orElse(true);
-}
+    /** True if {@code served_by} allows the worker, and the request its external engine. */
+    boolean mayUse(String workerId) {
+        return allowed.contains(workerId)
+                && engine(workerId)
+                        .map(report -> engines.allows(workerId, report.engine()))
+                        .orElse(true);
+    }
 
-/** Returns the report of the external engine with which a worker serves the model. */
-Optional<ShardStatus> engine(String workerId) {
-  return Optional.ofNullable(holders.get(workerId)).flatMap(worker -> worker.engine(model().id()));
-}
+    /** Returns the report of the external engine with which a worker serves the model. */
+    Optional<ShardStatus> engine(String workerId) {
+        return Optional.ofNullable(holders.get(workerId))
+                .flatMap(worker -> worker.engine(model().id()));
+    }
 
-RouteRequirements withEngines(EngineCriteria criteria) { return new RouteRequirements(allowed, holders, required, kv, criteria); }
+    RouteRequirements withEngines(EngineCriteria criteria) {
+        return new RouteRequirements(allowed, holders, required, kv, criteria);
+    }
 
     /** Returns the candidates that have every required capability. */
     List<StageOffer> capable(List<StageOffer> candidates) {
@@ -94,17 +103,26 @@ RouteRequirements withEngines(EngineCriteria criteria) { return new RouteRequire
             List<StageOffer> offers,
             int maxPositions,
             Function<List<StageOffer>, Optional<R>> search) {
-        
-        int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
-        return search.apply(offers.stream().map(o -> engine(o.workerId()).isPresent() ? forSlot(o, maxPositions) : o.plusReserved(unreserved)).toList()); }
 
-/**
- * A free slot also takes a session that may outgrow it, and then moves. A session of one
- * position only tokenizes, which needs no slot.
- */
-private StageOffer forSlot(StageOffer engine, int maxPositions) {
-  return maxPositions == 1 || (engine.hasCapacity(1) && engines.startsIn(engine.kvCells())) ? engine.withoutLimit() : engine;
-}
+        int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
+        return search.apply(
+                offers.stream()
+                        .map(o ->
+                                engine(o.workerId()).isPresent()
+                                        ? forSlot(o, maxPositions)
+                                        : o.plusReserved(unreserved))
+                        .toList());
+    }
+
+    /**
+     * A free slot also takes a session that may outgrow it, and then moves. A session of one
+     * position only tokenizes, which needs no slot.
+     */
+    private StageOffer forSlot(StageOffer engine, int maxPositions) {
+        return maxPositions == 1 || (engine.hasCapacity(1) && engines.startsIn(engine.kvCells()))
+                ? engine.withoutLimit()
+                : engine;
+    }
 
     /** Explains which required capability leaves the candidates without a route, if one does. */
     Optional<Problem> unsupported(List<StageOffer> candidates) {
@@ -154,7 +172,9 @@ private StageOffer forSlot(StageOffer engine, int maxPositions) {
                 .filter(worker ->
                         worker.shards().stream()
                                 .anyMatch(shard ->
-                                        shard.serving() && !shard.isEngine() && shard.modelId().equals(model.id())
+                                        shard.serving()
+                                                && !shard.isEngine()
+                                                && shard.modelId().equals(model.id())
                                                 && shard.span()
                                                         .isTail(model.manifest().blockCount())));
     }
@@ -178,9 +198,9 @@ private StageOffer forSlot(StageOffer engine, int maxPositions) {
 
     private Optional<MarkedText> problem(Capability needed, String workerId, Span span) {
         if (engine(workerId).isPresent()) {
- return Optional.empty(); // its head declines what it lacks
-}
-WorkerPresence worker = holders.get(workerId);
+            return Optional.empty(); // its head declines what it lacks
+        }
+        WorkerPresence worker = holders.get(workerId);
         if (worker != null && !worker.traits().has(needed) && binds(needed, span)) {
             String text = "it is too old for %s; %s";
             return Optional.of(MarkedText.format(text, needed.description(), needed.remedy()));
@@ -239,17 +259,24 @@ WorkerPresence worker = holders.get(workerId);
                 RETRY_MILLIS);
     }
 
-/** Returns the model's workers that the session may use. */
-SortedMap<String, WorkerPresence> usable() {
-  SortedMap<String, WorkerPresence> usable = allowed.among(holders);
-  usable.keySet().removeIf(id -> !mayUse(id));
-  return usable;
-}
+    /** Returns the model's workers that the session may use. */
+    SortedMap<String, WorkerPresence> usable() {
+        SortedMap<String, WorkerPresence> usable = allowed.among(holders);
+        usable.keySet().removeIf(id -> !mayUse(id));
+        return usable;
+    }
 
-/** Returns a sentence with a leading space if asking by name would give the request a route. */
-String ownCopyHint() {
-  boolean helps = engines.weights() == EngineCriteria.Weights.PUBLISHED
-     && allowed.among(holders).keySet().stream().flatMap(id -> engine(id).stream()).anyMatch(report -> report.serving() && report.engine().ownWeights());
-  return helps ? " A donor's own copy serves the name %s, but not the id.".formatted(model().manifest().name()) : "";
-}
+    /** Returns a sentence with a leading space if asking by name would give the request a route. */
+    String ownCopyHint() {
+        boolean helps =
+                engines.weights() == EngineCriteria.Weights.PUBLISHED
+                        && allowed.among(holders).keySet().stream()
+                                .flatMap(id -> engine(id).stream())
+                                .anyMatch(
+                                        report -> report.serving() && report.engine().ownWeights());
+        return helps
+                ? " A donor's own copy serves the name %s, but not the id."
+                        .formatted(model().manifest().name())
+                : "";
+    }
 }

@@ -89,9 +89,12 @@ public record StageOffer(
     }
 
     /** Returns the same shard with capacity for any session. */
-StageOffer withoutLimit() { return new StageOffer(workerId, endpoint, span, time, kvCells, UNKNOWN, sessions, queuedRows); }
+    StageOffer withoutLimit() {
+        return new StageOffer(
+                workerId, endpoint, span, time, kvCells, UNKNOWN, sessions, queuedRows);
+    }
 
-/** Returns the same shard with no sessions. */
+    /** Returns the same shard with no sessions. */
     StageOffer withoutLoad() {
         long capacity = kvCells > 0 ? kvCells : UNKNOWN;
         return new StageOffer(workerId, endpoint, span, time, kvCells, capacity, 0, 0);

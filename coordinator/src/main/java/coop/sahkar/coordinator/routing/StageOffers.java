@@ -30,9 +30,9 @@ final class StageOffers {
     private static final int OTHER_SHARD_WEIGHT = 2;
 
     /** An external engine's time per token until it has reported one. */
-private static final int DEFAULT_ENGINE_MICROS = 20_000;
+    private static final int DEFAULT_ENGINE_MICROS = 20_000;
 
-private StageOffers() {}
+    private StageOffers() {}
 
     /** Returns the shards in one phase, as a session that is not idle-only sees them. */
     static List<StageOffer> of(
@@ -67,7 +67,8 @@ private StageOffers() {}
                         shard.phase() == phase
                                 && shard.modelId().equals(model.id())
                                 && shard.span().end() <= model.manifest().blockCount()
- && (!shard.isEngine() || shard.span().length() == model.manifest().blockCount());
+                                && (!shard.isEngine()
+                                        || shard.span().length() == model.manifest().blockCount());
                 if (worker != null && usable) {
                     offers.add(offer(worker, model, status, shard, flex));
                 }
@@ -118,10 +119,10 @@ private StageOffers() {}
     private static StageTime time(
             WorkerRecord worker, WorkerPresence status, ModelRecord model, ShardStatus shard) {
         if (shard.isEngine()) {
- int micros = shard.timings().soloDecodeMicros();
- return StageEstimator.ofToken(1e3 * (micros > 0 ? micros : DEFAULT_ENGINE_MICROS));
-}
-GpuMemory gpus = status.gpus();
+            int micros = shard.timings().soloDecodeMicros();
+            return StageEstimator.ofToken(1e3 * (micros > 0 ? micros : DEFAULT_ENGINE_MICROS));
+        }
+        GpuMemory gpus = status.gpus();
         long lent = worker.memoryBytes() + gpus.bytes();
         KvMode usual = KvMode.usualFor(status.traits()::has);
         Hardware hardware =
@@ -161,9 +162,9 @@ GpuMemory gpus = status.gpus();
             return StageOffer.CLOSED;
         }
         if (shard.isEngine()) {
- return status.standardSessions(shard) < shard.engine().slots() ? shard.kvCells() : 0;
-}
-if (shard.kvCells() <= 0) {
+            return status.standardSessions(shard) < shard.engine().slots() ? shard.kvCells() : 0;
+        }
+        if (shard.kvCells() <= 0) {
             return StageOffer.UNKNOWN;
         }
         UnreportedLoad unreported = status.unreported(shard);

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.routing;
 
-import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
@@ -38,10 +38,15 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
     }
 
     private SignedRoute sign(Ticket ticket, Session session, RouteRequirements needs) {
-  return new SignedRoute(sealer.seal(ticket), needs.engine(ticket.head().workerId()).map(ShardStatus::engine).orElse(ShardStatus.Engine.NONE), session.maxPositions());
-}
+        return new SignedRoute(
+                sealer.seal(ticket),
+                needs.engine(ticket.head().workerId())
+                        .map(ShardStatus::engine)
+                        .orElse(ShardStatus.Engine.NONE),
+                session.maxPositions());
+    }
 
-/** Uses the canonical constructor, so that a new field cannot be forgotten. */
+    /** Uses the canonical constructor, so that a new field cannot be forgotten. */
     private Ticket ticket(Session session, RouteRequirements needs, List<StageOffer> route) {
         List<RouteStage> stages =
                 route.stream()
@@ -53,7 +58,10 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
                 needs.model().id(),
                 needs.model().manifest().blockCount(),
                 stages,
-                session.account(), needs.engine(route.getFirst().workerId()).map(engine -> Math.min(engine.kvCells(), session.maxPositions())).orElse(session.maxPositions()),
+                session.account(),
+                needs.engine(route.getFirst().workerId())
+                        .map(engine -> Math.min(engine.kvCells(), session.maxPositions()))
+                        .orElse(session.maxPositions()),
                 unixMillis.getAsLong() + needs.state().policy().ticketLifetimeMillis(),
                 needs.state().placement().generation(),
                 needs.required(),

@@ -282,7 +282,13 @@ class CacheAffinityTest {
 
     private String repair(Set<String> lost, Set<String> preferred) {
         RepairQuery query =
-                new RepairQuery(lastTurn, lost, 2, RepairQuery.HeadPolicy.KEEP, preferred, EngineCriteria.NONE);
+                new RepairQuery(
+                        lastTurn,
+                        lost,
+                        2,
+                        RepairQuery.HeadPolicy.KEEP,
+                        preferred,
+                        EngineCriteria.NONE);
         return workers(
                 new PoolRouteRepairer(
                                 this::state,

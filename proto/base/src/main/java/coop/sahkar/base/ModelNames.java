@@ -66,13 +66,19 @@ public final class ModelNames {
         return List.of();
     }
 
-/** True if a text refers to a model by its id or digest, rather than by its name or an alias. */
-public static boolean isId(String text, String modelId) {
-  String prefix = idPrefix(stripLatestTag(text.strip()));
-  return prefix.contains("@") || (prefix.length() >= MIN_DIGEST_CHARS && modelId.startsWith(prefix, modelId.indexOf('@') + 1));
-}
+    /**
+     * True if a text refers to a model by its id or digest, rather than by its name or an alias.
+     */
+    public static boolean isId(String text, String modelId) {
+        String prefix = idPrefix(stripLatestTag(text.strip()));
+        return prefix.contains("@")
+                || (prefix.length() >= MIN_DIGEST_CHARS
+                        && modelId.startsWith(prefix, modelId.indexOf('@') + 1));
+    }
 
-private static String idPrefix(String name) {
-  return name.replaceFirst("^sha256[:-]", "").replaceFirst("(\u2026|\\.\\.\\.)$", "").toLowerCase(Locale.ROOT);
-}
+    private static String idPrefix(String name) {
+        return name.replaceFirst("^sha256[:-]", "")
+                .replaceFirst("(\u2026|\\.\\.\\.)$", "")
+                .toLowerCase(Locale.ROOT);
+    }
 }

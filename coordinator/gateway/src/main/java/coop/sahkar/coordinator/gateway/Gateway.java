@@ -638,7 +638,9 @@ public final class Gateway implements AutoCloseable {
                         CompletionHeaders.FIRST_TOKEN,
                         CompletionHeaders.DECODE,
                         CompletionHeaders.ADJUSTED,
-                        CompletionHeaders.MODEL, CompletionHeaders.ENGINE, CompletionHeaders.WEIGHTS,
+                        CompletionHeaders.MODEL,
+                        CompletionHeaders.ENGINE,
+                        CompletionHeaders.WEIGHTS,
                         ServedByReader.HEADER)
                 .maxAge(TimeUnit.HOURS.toSeconds(1))
                 .newDecorator();

@@ -33,7 +33,13 @@ class ExternalEngineTest {
     private static final ScriptedHead.Script DECLINES =
             (_, call) -> {
                 Problem problem = Problem.inField("min_p", "Ollama lacks min_p.");
-                call.out.onNext(GenerationEvent.newBuilder().setFailed(GenerationFailed.newBuilder().setProblem(Wire.toWire(problem)).setDeclined(true)).build());
+                call.out.onNext(
+                        GenerationEvent.newBuilder()
+                                .setFailed(
+                                        GenerationFailed.newBuilder()
+                                                .setProblem(Wire.toWire(problem))
+                                                .setDeclined(true))
+                                .build());
                 call.out.onCompleted();
             };
 
@@ -45,8 +51,13 @@ class ExternalEngineTest {
     }
 
     private Caller.Reply post(String path, String model, boolean stream, String more) {
-        String input = path.equals("/v1/responses") ? "\"input\":\"Hi\"" : "\"max_tokens\":9,\"messages\":[{\"role\":\"user\",\"content\":\"Hi\"}]";
-        return fixture.caller.post(path, "{\"model\":\"%s\",\"stream\":%b,%s%s}".formatted(model, stream, input, more));
+        String input =
+                path.equals("/v1/responses")
+                        ? "\"input\":\"Hi\""
+                        : "\"max_tokens\":9,\"messages\":[{\"role\":\"user\",\"content\":\"Hi\"}]";
+        return fixture.caller.post(
+                path,
+                "{\"model\":\"%s\",\"stream\":%b,%s%s}".formatted(model, stream, input, more));
     }
 
     private static GenerateRequest.Builder request(String model) {
@@ -71,11 +82,18 @@ class ExternalEngineTest {
     }
 
     @ParameterizedTest
-    @CsvSource({CHAT + ",true", CHAT + ",false", "/v1/messages,true", "/v1/responses,true", "/api/chat,true"})
+    @CsvSource({
+        CHAT + ",true",
+        CHAT + ",false",
+        "/v1/messages,true",
+        "/v1/responses,true",
+        "/api/chat,true"
+    })
     void aFailoverToAnEngineIsReported(String path, boolean stream) {
         fixture.head("a", DIES);
         engine("b", ScriptedHead.replying("one ", "two"));
-        assertThat(post(path, ScriptedPool.NAME, stream, "").body()).contains("one ", "two", OWN_COPY);
+        assertThat(post(path, ScriptedPool.NAME, stream, "").body())
+                .contains("one ", "two", OWN_COPY);
     }
 
     @Test
@@ -85,7 +103,10 @@ class ExternalEngineTest {
         List<GenerationEvent> events = fixture.generate(request(ScriptedPool.NAME));
         assertThat(events.getFirst().getStarted().getEngine()).isEqualTo("Ollama");
         assertThat(events.getFirst().getStarted().getOwnWeights()).isTrue();
-        assertThat(events).filteredOn(GenerationEvent::hasRerouted).singleElement().matches(event -> !event.getRerouted().getOwnWeights());
+        assertThat(events)
+                .filteredOn(GenerationEvent::hasRerouted)
+                .singleElement()
+                .matches(event -> !event.getRerouted().getOwnWeights());
         assertThat(events.getLast().hasFinished()).isTrue();
     }
 
@@ -94,7 +115,11 @@ class ExternalEngineTest {
         fixture.head("a", DIES);
         ScriptedHead engine = engine("b", ScriptedHead.replying("one ", "mine"));
         fixture.head("c", ScriptedHead.replying("one ", "two"));
-        assertThat(fixture.generate(request(ScriptedPool.MODEL).setByName(true)).getLast().hasFinished()).isTrue();
+        assertThat(
+                        fixture.generate(request(ScriptedPool.MODEL).setByName(true))
+                                .getLast()
+                                .hasFinished())
+                .isTrue();
         assertThat(engine.requests).isEmpty();
     }
 
@@ -106,7 +131,9 @@ class ExternalEngineTest {
         assertThat(refused.json().at("/error/param").asString()).isEqualTo("min_p");
 
         fixture.head("e", ScriptedHead.replying("ring"));
-        assertThat(post(CHAT, ScriptedPool.NAME, false, "").body()).contains("ring").doesNotContain("sahkar_engine");
+        assertThat(post(CHAT, ScriptedPool.NAME, false, "").body())
+                .contains("ring")
+                .doesNotContain("sahkar_engine");
         assertThat(fixture.pool.selections).allMatch(selection -> selection.avoid().isEmpty());
     }
 
@@ -115,18 +142,23 @@ class ExternalEngineTest {
         fixture.head("a", DIES);
         engine("b", DECLINES);
         fixture.head("c", ScriptedHead.replying("one ", "two"));
-        assertThat(post(CHAT, ScriptedPool.NAME, false, "").body()).contains("one two").doesNotContain("sahkar_engine");
+        assertThat(post(CHAT, ScriptedPool.NAME, false, "").body())
+                .contains("one two")
+                .doesNotContain("sahkar_engine");
     }
 
     @ParameterizedTest
-    @CsvSource(delimiter = '|', textBlock = """
-        "response_format":{"type":"json_object"} | {"type":"object"}
-        "response_format":{"type":"json_schema","json_schema":{"schema":{"type":"null"}}} | {"type":"null"}
-        "json_schema":{"type":"null"} | {"type":"null"}
-        "guided_json":"{\\"type\\":\\"null\\"}" | {"type":"null"}
-        "regex":"a" | ''
-        "json_schema":{"type":"null"},"tools":[{"type":"function","function":{"name":"f"}}] | ''
-        """)
+    @CsvSource(
+            delimiter = '|',
+            textBlock =
+                    """
+                    "response_format":{"type":"json_object"} | {"type":"object"}
+                    "response_format":{"type":"json_schema","json_schema":{"schema":{"type":"null"}}} | {"type":"null"}
+                    "json_schema":{"type":"null"} | {"type":"null"}
+                    "guided_json":"{\\"type\\":\\"null\\"}" | {"type":"null"}
+                    "regex":"a" | ''
+                    "json_schema":{"type":"null"},"tools":[{"type":"function","function":{"name":"f"}}] | ''
+                    """)
     void aHeadGetsTheSchemaOnlyIfItIsTheWholeGrammar(String fields, String schema) {
         ScriptedHead head = engine("a", ScriptedHead.replying("null"));
         post(CHAT, ScriptedPool.NAME, false, "," + fields);
@@ -138,6 +170,8 @@ class ExternalEngineTest {
         ScriptedHead head = engine("a", ScriptedHead.replying("{}"));
         fixture.generate(request(ScriptedPool.NAME).setGrammarSchema("{}"));
         fixture.generate(request(ScriptedPool.NAME).setJsonSchema("{\"type\":\"null\"}"));
-        assertThat(head.requests).extracting(run -> run.getRequest().getGrammarSchema()).containsExactly("", "{\"type\":\"null\"}");
+        assertThat(head.requests)
+                .extracting(run -> run.getRequest().getGrammarSchema())
+                .containsExactly("", "{\"type\":\"null\"}");
     }
 }

@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway;
 
-import java.util.concurrent.ConcurrentHashMap;
-import coop.sahkar.coordinator.liveness.ShardStatus;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.ModelNames;
@@ -10,6 +8,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.RepairQuery;
@@ -58,6 +57,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.function.Function;
@@ -177,7 +177,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         usage.reset();
         repairLog = new RepairLog(() -> 0);
         endpoints.clear();
-engines.clear();
+        engines.clear();
         selections.clear();
         released.clear();
         modelFailures.clear();
@@ -263,7 +263,10 @@ engines.clear();
             return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
-            if (allows(query.servedBy(), head.getKey()) && !avoid.contains(head.getKey()) && (!engines.containsKey(head.getKey()) || query.engines().allows(head.getKey(), engine(head.getKey())))) {
+            if (allows(query.servedBy(), head.getKey())
+                    && !avoid.contains(head.getKey())
+                    && (!engines.containsKey(head.getKey())
+                            || query.engines().allows(head.getKey(), engine(head.getKey())))) {
                 return found(head.getKey(), head.getValue(), query);
             }
         }
@@ -271,9 +274,11 @@ engines.clear();
                 Problem.Kind.MODEL_INCOMPLETE, "No worker holds blocks [0, 6) of " + NAME + ".");
     }
 
-    private ShardStatus.Engine engine(String worker) { return engines.getOrDefault(worker, ShardStatus.Engine.NONE); }
+    private ShardStatus.Engine engine(String worker) {
+        return engines.getOrDefault(worker, ShardStatus.Engine.NONE);
+    }
 
-/** Lists with account names are ignored. */
+    /** Lists with account names are ignored. */
     private boolean allows(List<String> servedBy, String worker) {
         return !standings().isStranger(worker) || standings().allows(servedBy, worker);
     }
@@ -306,7 +311,8 @@ engines.clear();
                         "",
                         Set.of(),
                         List.of(),
-                        KvTerms.FIXED, query.engines()));
+                        KvTerms.FIXED,
+                        query.engines()));
     }
 
     @Override
@@ -365,7 +371,9 @@ engines.clear();
                 new SignedRoute(
                         sealed == null
                                 ? new SealedTicket(ticket, bytes, new byte[] {4}, "key")
-                                : sealed, engine(worker), lastTicketPositions));
+                                : sealed,
+                        engine(worker),
+                        lastTicketPositions));
     }
 
     @Override

@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.control.assignment;
 
-import java.util.regex.Pattern;
-import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
@@ -14,6 +12,7 @@ import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.ReasoningSupport;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.BatchTimes;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
@@ -22,6 +21,7 @@ import coop.sahkar.proto.v1.WorkerReport;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Validates workers' messages and converts them to and from the coordinator's types. */
@@ -37,9 +37,9 @@ public final class WorkerAdapter {
     private static final double MAX_TERM_NANOS = 60e9;
 
     /** An engine's product is sent in an HTTP header. */
-private static final Pattern PRODUCT = Pattern.compile("\\w[\\w .+-]{0,63}");
+    private static final Pattern PRODUCT = Pattern.compile("\\w[\\w .+-]{0,63}");
 
-private WorkerAdapter() {}
+    private WorkerAdapter() {}
 
     /**
      * Converts a hello.
@@ -101,27 +101,38 @@ private WorkerAdapter() {}
                     "a report lists %d shards; at most %d are allowed"
                             .formatted(reports.size(), MAX_SHARDS));
         }
-        return reports.stream().map(shard -> shard(shard, ShardStatus.Engine.NONE)).toList(); }
+        return reports.stream().map(shard -> shard(shard, ShardStatus.Engine.NONE)).toList();
+    }
 
-/**
- * Converts the models that the worker's external engine serves.
- *
- * @throws IllegalArgumentException if the report exceeds a limit, or an engine has no capacity
- */
-public static List<ShardStatus> engines(WorkerReport report) {
-  if (report.getEnginesCount() > Limits.MAX_ASSIGNED_SHARDS) {
-    throw new IllegalArgumentException("a report lists %d models of an engine; at most %d are allowed".formatted(report.getEnginesCount(), Limits.MAX_ASSIGNED_SHARDS));
-  }
-  return report.getEnginesList().stream().map(WorkerAdapter::engine).toList();
-}
+    /**
+     * Converts the models that the worker's external engine serves.
+     *
+     * @throws IllegalArgumentException if the report exceeds a limit, or an engine has no capacity
+     */
+    public static List<ShardStatus> engines(WorkerReport report) {
+        if (report.getEnginesCount() > Limits.MAX_ASSIGNED_SHARDS) {
+            throw new IllegalArgumentException(
+                    "a report lists %d models of an engine; at most %d are allowed"
+                            .formatted(report.getEnginesCount(), Limits.MAX_ASSIGNED_SHARDS));
+        }
+        return report.getEnginesList().stream().map(WorkerAdapter::engine).toList();
+    }
 
-private static ShardStatus engine(EngineReport report) {
-  ShardReport shard = report.getShard();
-  if (shard.getMaxSessions() == 0 || shard.getKvCells() == 0 || !PRODUCT.matcher(report.getProduct()).matches()) {
-    throw new IllegalArgumentException("a report names an engine without slots, a context or a valid product name");
-  }
-  return shard(shard, new ShardStatus.Engine(report.getProduct(), report.getOwnWeights(), saturate(shard.getMaxSessions())));
-}
+    private static ShardStatus engine(EngineReport report) {
+        ShardReport shard = report.getShard();
+        if (shard.getMaxSessions() == 0
+                || shard.getKvCells() == 0
+                || !PRODUCT.matcher(report.getProduct()).matches()) {
+            throw new IllegalArgumentException(
+                    "a report names an engine without slots, a context or a valid product name");
+        }
+        return shard(
+                shard,
+                new ShardStatus.Engine(
+                        report.getProduct(),
+                        report.getOwnWeights(),
+                        saturate(shard.getMaxSessions())));
+    }
 
     /** Returns the GPU memory that the worker contributes. */
     public static GpuMemory gpuMemory(WorkerReport report) {
@@ -201,9 +212,11 @@ private static ShardStatus engine(EngineReport report) {
                 new ShardStatus.Flex(
                         saturate(shard.getFlexSessions()),
                         saturate(shard.getFlexReserved()),
-                        saturate(shard.getMaxSessions())), engine); }
+                        saturate(shard.getMaxSessions())),
+                engine);
+    }
 
-/** Until it has measured both kinds of batches, a worker repeats one kind's terms. */
+    /** Until it has measured both kinds of batches, a worker repeats one kind's terms. */
     private static @Nullable StageTime stageTime(BatchTimes times) {
         BatchTimes.Terms narrow = times.getNarrow();
         BatchTimes.Terms wide = times.getWide();
@@ -278,10 +291,14 @@ private static ShardStatus engine(EngineReport report) {
     }
 
     public static EngineReport engineReport(ShardStatus engine) {
- return EngineReport.newBuilder().setShard(report(engine).toBuilder().setMaxSessions(engine.engine().slots())).setProduct(engine.engine().product()).setOwnWeights(engine.engine().ownWeights()).build();
-}
+        return EngineReport.newBuilder()
+                .setShard(report(engine).toBuilder().setMaxSessions(engine.engine().slots()))
+                .setProduct(engine.engine().product())
+                .setOwnWeights(engine.engine().ownWeights())
+                .build();
+    }
 
-public static ReachState reach(Reach reach) {
+    public static ReachState reach(Reach reach) {
         return switch (reach) {
             case DIRECT -> ReachState.REACH_STATE_DIRECT;
             case TESTING -> ReachState.REACH_STATE_TESTING;

@@ -1,10 +1,9 @@
 package coop.sahkar.coordinator.control.models;
 
-import coop.sahkar.coordinator.liveness.WorkerPresence;
-import java.util.Collection;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ModelReasoning;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -14,6 +13,7 @@ import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.Inheritance;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.time.Time;
+import java.util.Collection;
 import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -87,11 +87,12 @@ public final class ModelDemandLoop implements AutoCloseable {
     }
 
     private boolean isOnlyOnEngines(ModelRecord model) {
-  Collection<WorkerPresence> holders = liveness.holders(model.id()).values();
-  return !holders.isEmpty() && holders.stream().allMatch(worker -> worker.engine(model.id()).isPresent());
-}
+        Collection<WorkerPresence> holders = liveness.holders(model.id()).values();
+        return !holders.isEmpty()
+                && holders.stream().allMatch(worker -> worker.engine(model.id()).isPresent());
+    }
 
-private void storeReasoning(ModelRecord model) {
+    private void storeReasoning(ModelRecord model) {
         Map<String, String> changes =
                 ModelReasoning.changes(
                         model,

@@ -46,7 +46,10 @@ final class LayoutBuilder {
         this.planned = primary.stream().map(one -> new Stage(one.workerId(), one.span())).toList();
         for (WorkerPresence worker : holders) {
             worker.shards().stream()
-                    .filter(shard -> shard.serving() && !shard.isEngine() && shard.modelId().equals(model.id()))
+                    .filter(shard ->
+                            shard.serving()
+                                    && !shard.isEngine()
+                                    && shard.modelId().equals(model.id()))
                     .forEach(shard ->
                             serving.put(
                                     new Stage(worker.workerId(), shard.span()),

@@ -257,7 +257,10 @@ public final class PoolStatusView {
         for (ModelRecord model : state.models().values()) {
             ModelCoverage.Builder coverage =
                     coverage(state, model, availability(state, presence, model));
-            CheckAdapter.addCoverage(coverage, liveness.checks(), holders.of(model.id()).stream().map(WorkerPresence::withoutEngines).toList());
+            CheckAdapter.addCoverage(
+                    coverage,
+                    liveness.checks(),
+                    holders.of(model.id()).stream().map(WorkerPresence::withoutEngines).toList());
             new LayoutBuilder(
                             state, model, holders.of(model.id()), target.get().primary(model.id()))
                     .build(
@@ -518,9 +521,12 @@ public final class PoolStatusView {
                             live.prefetches().stream().map(WorkerAdapter::report).toList())
                     .addAllShards(live.shards().stream().map(WorkerAdapter::report).toList());
             status.getHelloBuilder().setLendsEngine(live.traits().lendsEngine());
-live.shards().stream().filter(ShardStatus::isEngine).forEach(engine -> status.addEngines(WorkerAdapter.engineReport(engine)));
-Arrays.stream(Capability.values())
-                    .filter(_ -> !live.traits().lendsEngine()).filter(capability -> live.isReporting() && !live.traits().has(capability))
+            live.shards().stream()
+                    .filter(ShardStatus::isEngine)
+                    .forEach(engine -> status.addEngines(WorkerAdapter.engineReport(engine)));
+            Arrays.stream(Capability.values())
+                    .filter(_ -> !live.traits().lendsEngine())
+                    .filter(capability -> live.isReporting() && !live.traits().has(capability))
                     .forEach(capability -> status.addMissingCapabilities(capability.wireName()));
         }
         return status.build();

@@ -74,7 +74,8 @@ public final class MachineActivities {
     public Activity of(String workerId, boolean lockedOut) {
         WorkerStatus worker = workers.getOrDefault(workerId, WorkerStatus.getDefaultInstance());
         return obstacle(worker, lockedOut)
-                .or(() -> engine(worker)).or(() -> work(worker))
+                .or(() -> engine(worker))
+                .or(() -> work(worker))
                 .orElseGet(() -> idleReason(worker));
     }
 
@@ -114,15 +115,22 @@ public final class MachineActivities {
     }
 
     private static Optional<Activity> engine(WorkerStatus worker) {
-  if (!worker.getHello().getLendsEngine()) { return Optional.empty(); }
-  if (worker.getGuest()) { return activity(Kind.NONE_ALLOWED, "It is idle, because only members may lend an engine."); }
-  List<String> served = modelsIn(worker, ShardState.SHARD_STATE_SERVING);
-  return served.isEmpty()
-     ? activity(Kind.NONE_ALLOWED, "It is idle, because its engine is down or has none of the pool's models. Its worker's page says which.")
-     : activity(Kind.SERVING, "Its engine serves %s.".formatted(names(served)));
-}
+        if (!worker.getHello().getLendsEngine()) {
+            return Optional.empty();
+        }
+        if (worker.getGuest()) {
+            return activity(
+                    Kind.NONE_ALLOWED, "It is idle, because only members may lend an engine.");
+        }
+        List<String> served = modelsIn(worker, ShardState.SHARD_STATE_SERVING);
+        return served.isEmpty()
+                ? activity(
+                        Kind.NONE_ALLOWED,
+                        "It is idle, because its engine is down or has none of the pool's models. Its worker's page says which.")
+                : activity(Kind.SERVING, "Its engine serves %s.".formatted(names(served)));
+    }
 
-private Optional<Activity> work(WorkerStatus worker) {
+    private Optional<Activity> work(WorkerStatus worker) {
         List<String> failed = modelsIn(worker, ShardState.SHARD_STATE_FAILED);
         if (!failed.isEmpty()) {
             return activity(

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.control.workers;
 
-import java.util.ArrayList;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.control.DirectEndpoint;
 import coop.sahkar.coordinator.control.PeerOrigin;
@@ -40,6 +39,7 @@ import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import io.grpc.stub.StreamObserver;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -166,8 +166,11 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             relayMode = hello.getRelay();
             traits =
                     new WorkerTraits(
-                            Capabilities.announcedBy(hello),
-                            Capabilities.architectures(hello), false, 0).withEngine(hello.getLendsEngine());
+                                    Capabilities.announcedBy(hello),
+                                    Capabilities.architectures(hello),
+                                    false,
+                                    0)
+                            .withEngine(hello.getLendsEngine());
             tailKey = hello.getTailKey();
             instance = hello.getInstance();
             directLinks = hello.getDirectLinks() && relayMode != RelayWish.RELAY_WISH_ALWAYS;
@@ -240,9 +243,11 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    synchronized boolean lendsEngine() { return traits.lendsEngine(); }
+    synchronized boolean lendsEngine() {
+        return traits.lendsEngine();
+    }
 
-/** True for {@code --relay never}. */
+    /** True for {@code --relay never}. */
     synchronized boolean refusesRelay() {
         return relayMode != RelayWish.RELAY_WISH_AUTO && relayMode != RelayWish.RELAY_WISH_ALWAYS;
     }
@@ -323,7 +328,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     private void applyReport(WorkerReport report) {
         List<ShardStatus> shards = new ArrayList<>(WorkerAdapter.shards(report));
-if (traits.lendsEngine() && service.isMember(workerId)) { shards.addAll(WorkerAdapter.engines(report)); }
+        if (traits.lendsEngine() && service.isMember(workerId)) {
+            shards.addAll(WorkerAdapter.engines(report));
+        }
         service.loadTests().onReport(workerId, report);
         CheckAdapter.onReport(service.liveness().checks(), workerId, report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));

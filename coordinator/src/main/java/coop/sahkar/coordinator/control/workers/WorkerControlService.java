@@ -250,9 +250,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 && liveness.standings(state).isStranger(workerId);
     }
 
-    boolean isMember(String workerId) { return !liveness.standings(log.state()).isStranger(workerId); }
+    boolean isMember(String workerId) {
+        return !liveness.standings(log.state()).isStranger(workerId);
+    }
 
-LatencyTable latencies() {
+    LatencyTable latencies() {
         return latencies;
     }
 
@@ -276,10 +278,13 @@ LatencyTable latencies() {
                 return;
             }
             if (connection.lendsEngine() && !isMember(worker.id())) {
- connection.refuse(Problem.of(Problem.Kind.UNAUTHORIZED, "only members may lend an engine, because the pool cannot check its responses. Start this worker without --engine to lend memory, or ask the pool to make your account a member"));
- return;
-}
-if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
+                connection.refuse(
+                        Problem.of(
+                                Problem.Kind.UNAUTHORIZED,
+                                "only members may lend an engine, because the pool cannot check its responses. Start this worker without --engine to lend memory, or ask the pool to make your account a member"));
+                return;
+            }
+            if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
                 return;
             }
             WorkerRecord existing = log.state().workers().get(worker.id());
@@ -618,7 +623,8 @@ if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
         }
         PoolNotices notices = new PoolNotices(poolName(state), state.accounts(), status.get());
         WorkerStandings standings = liveness.standings(state);
-        AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshotWithoutEngines());
+        AssignmentBuilder assignments =
+                new AssignmentBuilder(state, liveness.snapshotWithoutEngines());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             connection.sendNotice(

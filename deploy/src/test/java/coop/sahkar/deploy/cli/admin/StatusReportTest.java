@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.admin;
 
-import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.v1.PoolStatus;
@@ -9,6 +8,7 @@ import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
@@ -30,16 +30,26 @@ class StatusReportTest {
     }
 
     @Test
-void anEngineIsShownInsteadOfMemory() {
-  WorkerStatus.Builder worker = worker("w1", head()).toBuilder();
-  worker.getHelloBuilder().setLendsEngine(true);
-  worker.addEnginesBuilder().setProduct("Ollama").setOwnWeights(true).setShard(head().setMaxSessions(4).setKvCells(4096));
-  PoolStatus status = PoolStatus.newBuilder().addWorkers(worker).build();
-  assertThat(List.of(StatusReport.details(status, Set.of()), StatusSummary.of(status, Set.of())))
-     .allSatisfy(text -> assertThat(text).contains("an engine", "w1 serves large with Ollama: own copy, 0 of 4 slots in use, 4096 tokens each"));
-}
+    void anEngineIsShownInsteadOfMemory() {
+        WorkerStatus.Builder worker = worker("w1", head()).toBuilder();
+        worker.getHelloBuilder().setLendsEngine(true);
+        worker.addEnginesBuilder()
+                .setProduct("Ollama")
+                .setOwnWeights(true)
+                .setShard(head().setMaxSessions(4).setKvCells(4096));
+        PoolStatus status = PoolStatus.newBuilder().addWorkers(worker).build();
+        assertThat(
+                        List.of(
+                                StatusReport.details(status, Set.of()),
+                                StatusSummary.of(status, Set.of())))
+                .allSatisfy(text ->
+                        assertThat(text)
+                                .contains(
+                                        "an engine",
+                                        "w1 serves large with Ollama: own copy, 0 of 4 slots in use, 4096 tokens each"));
+    }
 
-@Test
+    @Test
     void gpuMemoryCountsAsLent() {
         WorkerStatus worker =
                 worker("w1", head()).toBuilder()

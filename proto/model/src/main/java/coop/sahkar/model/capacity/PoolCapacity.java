@@ -1,8 +1,8 @@
 package coop.sahkar.model.capacity;
 
-import coop.sahkar.proto.ByteSizes;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelState;
@@ -49,10 +49,12 @@ public final class PoolCapacity {
         return lentBytes;
     }
 
-/** Describes what a worker lends: its memory, or "an engine". */
-public static String describeLent(WorkerStatus worker) {
-  return worker.getHello().getLendsEngine() ? "an engine" : ByteSizes.format(lentBytes(worker));
-}
+    /** Describes what a worker lends: its memory, or "an engine". */
+    public static String describeLent(WorkerStatus worker) {
+        return worker.getHello().getLendsEngine()
+                ? "an engine"
+                : ByteSizes.format(lentBytes(worker));
+    }
 
     public int onlineWorkers() {
         return online.size();

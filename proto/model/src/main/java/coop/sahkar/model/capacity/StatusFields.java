@@ -1,9 +1,9 @@
 package coop.sahkar.model.capacity;
 
-import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -47,21 +47,21 @@ public final class StatusFields {
     }
 
     /** Lists the models that a worker's external engine serves. */
-public static List<Map<String, Object>> engines(WorkerStatus worker) {
-  return worker.getEnginesList().stream().map(StatusFields::engine).toList();
-}
+    public static List<Map<String, Object>> engines(WorkerStatus worker) {
+        return worker.getEnginesList().stream().map(StatusFields::engine).toList();
+    }
 
-private static Map<String, Object> engine(EngineReport engine) {
-  Map<String, Object> fields = new LinkedHashMap<>();
-  fields.put("model", engine.getShard().getModelId());
-  fields.put("product", engine.getProduct());
-  fields.put("own_weights", engine.getOwnWeights());
-  fields.put("slots", engine.getShard().getMaxSessions());
-  fields.put("context_length", engine.getShard().getKvCells());
-  return fields;
-}
+    private static Map<String, Object> engine(EngineReport engine) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("model", engine.getShard().getModelId());
+        fields.put("product", engine.getProduct());
+        fields.put("own_weights", engine.getOwnWeights());
+        fields.put("slots", engine.getShard().getMaxSessions());
+        fields.put("context_length", engine.getShard().getKvCells());
+        return fields;
+    }
 
-private static Map<String, Object> worker(WorkerStatus worker) {
+    private static Map<String, Object> worker(WorkerStatus worker) {
         var hello = worker.getHello();
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", hello.getWorkerId());
@@ -88,8 +88,10 @@ private static Map<String, Object> worker(WorkerStatus worker) {
                 worker.getReach().name().replace("REACH_STATE_", "").toLowerCase(Locale.ROOT));
         fields.put("relayed_bytes", worker.getRelayedBytes());
         fields.put("shards", worker.getShardsList().stream().map(StatusFields::shard).toList());
-        if (hello.getLendsEngine()) { fields.put("engines", engines(worker)); }
-fields.put(
+        if (hello.getLendsEngine()) {
+            fields.put("engines", engines(worker));
+        }
+        fields.put(
                 "assigned", worker.getAssignedList().stream().map(StatusFields::assigned).toList());
         Map<String, Object> latencies = new LinkedHashMap<>();
         for (PeerLatency latency : worker.getLatenciesList()) {

@@ -418,8 +418,13 @@ public final class CompletionDispatcher {
 
     private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {
         // Rerank scores are comparable only from the same weights. An engine declines embeddings.
-GenerateRequest resolved = runner.models().resolve(text);
-boolean scores = !text.hasBatch() && !text.getSampling().getEmbedding();
-runner.start(scores ? resolved.toBuilder().clearByName().build() : resolved, caller, Workload.EMBEDDING, null, metrics.measured(text, listener));
+        GenerateRequest resolved = runner.models().resolve(text);
+        boolean scores = !text.hasBatch() && !text.getSampling().getEmbedding();
+        runner.start(
+                scores ? resolved.toBuilder().clearByName().build() : resolved,
+                caller,
+                Workload.EMBEDDING,
+                null,
+                metrics.measured(text, listener));
     }
 }

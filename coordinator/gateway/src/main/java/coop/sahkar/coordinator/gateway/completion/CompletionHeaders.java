@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.gateway.completion;
 
-import coop.sahkar.base.ModelNames;
-import coop.sahkar.coordinator.gateway.core.Json;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.Finished;
@@ -44,12 +44,14 @@ public final class CompletionHeaders {
     public static final String MODEL = "x-sahkar-model";
 
     /** The product of the last external engine that took part; absent if none did. */
-public static final String ENGINE = "x-sahkar-engine";
+    public static final String ENGINE = "x-sahkar-engine";
 
-/** {@code own} if a donor's own copy of the weights took part, and otherwise {@code published}. */
-public static final String WEIGHTS = "x-sahkar-weights";
+    /**
+     * {@code own} if a donor's own copy of the weights took part, and otherwise {@code published}.
+     */
+    public static final String WEIGHTS = "x-sahkar-weights";
 
-private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
+    private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
 
     private final @Nullable UnaryOperator<String> workerNames;
     private final String historyField;
@@ -57,9 +59,9 @@ private static final Pattern UNSAFE_CHARS = Pattern.compile("[^A-Za-z0-9._:-]");
     private final Set<String> adjusted = new LinkedHashSet<>();
     private @Nullable String route;
     private boolean guestsTookPart;
-private boolean hasStarted;
-private String engine = "";
-private boolean ownWeights;
+    private boolean hasStarted;
+    private String engine = "";
+    private boolean ownWeights;
 
     /**
      * Creates the headers of one response.
@@ -94,33 +96,39 @@ private boolean ownWeights;
 
     void onRerouted(Rerouted rerouted) {
         guestsTookPart |= rerouted.getGuestWorkers();
-onEngine(rerouted.getEngine(), rerouted.getOwnWeights()); }
+        onEngine(rerouted.getEngine(), rerouted.getOwnWeights());
+    }
 
-private void onEngine(String product, boolean own) {
-  engine = product.isEmpty() ? engine : product;
-  ownWeights |= own;
-}
+    private void onEngine(String product, boolean own) {
+        engine = product.isEmpty() ? engine : product;
+        ownWeights |= own;
+    }
 
-/**
- * Adds the engine to the last JSON object of a body or of a final event, in any API's format,
- * since the headers may have been sent before a failover.
- */
-HttpData withEngine(HttpData data) {
-  if (engine.isEmpty()) { return data; }
-  StringBuilder text = new StringBuilder(data.toStringUtf8());
-  String json = Json.write(Json.object().put("product", engine).put("own_weights", ownWeights));
-  return HttpData.ofUtf8(text.insert(text.lastIndexOf("}"), ",\"sahkar_engine\":" + json));
-}
+    /**
+     * Adds the engine to the last JSON object of a body or of a final event, in any API's format,
+     * since the headers may have been sent before a failover.
+     */
+    HttpData withEngine(HttpData data) {
+        if (engine.isEmpty()) {
+            return data;
+        }
+        StringBuilder text = new StringBuilder(data.toStringUtf8());
+        String json =
+                Json.write(Json.object().put("product", engine).put("own_weights", ownWeights));
+        return HttpData.ofUtf8(text.insert(text.lastIndexOf("}"), ",\"sahkar_engine\":" + json));
+    }
 
-/** An own copy serves the model's name, so its response does not claim the id. */
-static Started withServedModel(Started started) {
-  return started.getOwnWeights() ? started.toBuilder().setModelId(ModelNames.of(started.getModelId())).build() : started;
-}
+    /** An own copy serves the model's name, so its response does not claim the id. */
+    static Started withServedModel(Started started) {
+        return started.getOwnWeights()
+                ? started.toBuilder().setModelId(ModelNames.of(started.getModelId())).build()
+                : started;
+    }
 
     void onStarted(Started started) {
         guestsTookPart |= started.getGuestWorkers();
-hasStarted = true;
-onEngine(started.getEngine(), started.getOwnWeights());
+        hasStarted = true;
+        onEngine(started.getEngine(), started.getOwnWeights());
         if (started.getHistoryRewritten()) {
             adjusted.add(historyField);
         }
@@ -154,9 +162,13 @@ onEngine(started.getEngine(), started.getOwnWeights());
         if (guestsTookPart) {
             headers.set(ServedByReader.HEADER, "guests");
         }
-        if (hasStarted) { headers.set(WEIGHTS, ownWeights ? "own" : "published"); }
-if (!engine.isEmpty()) { headers.set(ENGINE, engine); }
-String knownRoute = route;
+        if (hasStarted) {
+            headers.set(WEIGHTS, ownWeights ? "own" : "published");
+        }
+        if (!engine.isEmpty()) {
+            headers.set(ENGINE, engine);
+        }
+        String knownRoute = route;
         if (knownRoute != null
                 && !knownRoute.isEmpty()
                 && knownRoute.length() <= GatewayLimits.MAX_ROUTE_HEADER_CHARS) {

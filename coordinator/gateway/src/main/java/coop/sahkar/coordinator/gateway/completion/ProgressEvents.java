@@ -62,7 +62,9 @@ public final class ProgressEvents {
                 List<HttpData> route =
                         routeEvents(
                                 event.getStarted().getRouteList(),
-                                event.getStarted().getGuestWorkers(), event.getStarted().getEngine(), event.getStarted().getOwnWeights());
+                                event.getStarted().getGuestWorkers(),
+                                event.getStarted().getEngine(),
+                                event.getStarted().getOwnWeights());
                 yield route.isEmpty()
                         ? prefillEvents(0, promptTokens)
                         : route; // either one ends the waiting
@@ -70,7 +72,9 @@ public final class ProgressEvents {
             case REROUTED ->
                     routeEvents(
                             event.getRerouted().getRouteList(),
-                            event.getRerouted().getGuestWorkers(), event.getRerouted().getEngine(), event.getRerouted().getOwnWeights());
+                            event.getRerouted().getGuestWorkers(),
+                            event.getRerouted().getEngine(),
+                            event.getRerouted().getOwnWeights());
             case PREFILLED -> {
                 Heartbeat beat = event.getPrefilled().getHeartbeat();
                 yield event.getPrefilled().hasHeartbeat()
@@ -86,14 +90,17 @@ public final class ProgressEvents {
         return List.of(ServerSentEvents.event(Json.bytes(json)));
     }
 
-    private List<HttpData> routeEvents(List<RouteStageMessage> stages, boolean guests, String engine, boolean ownWeights) {
+    private List<HttpData> routeEvents(
+            List<RouteStageMessage> stages, boolean guests, String engine, boolean ownWeights) {
         UnaryOperator<String> displayName = workerNames;
         if (displayName == null || stages.isEmpty()) {
             return List.of();
         }
         ObjectNode json = progress("answering").put("guest_workers", guests);
-        if (!engine.isEmpty()) { json.put("engine", engine).put("own_weights", ownWeights); }
-ArrayNode route = json.putArray("route");
+        if (!engine.isEmpty()) {
+            json.put("engine", engine).put("own_weights", ownWeights);
+        }
+        ArrayNode route = json.putArray("route");
         for (RouteStageMessage stage : stages) {
             ObjectNode stageJson =
                     route.addObject()

@@ -185,7 +185,7 @@ final class StreamedCompletion {
 
     private synchronized boolean handleRerouted(Rerouted rerouted) {
         headers.onRerouted(rerouted);
-if (rerouted.hasResume()) {
+        if (rerouted.hasResume()) {
             format.onResumePoint(rerouted.getResume());
         }
         return true;
@@ -254,7 +254,9 @@ if (rerouted.hasResume()) {
         }
         openStream();
         List<HttpData> events = format.finishEvents(index, finished);
-for (int i = 0; i < events.size(); i++) { write(i == events.size() - 1 ? headers.withEngine(events.get(i)) : events.get(i)); }
+        for (int i = 0; i < events.size(); i++) {
+            write(i == events.size() - 1 ? headers.withEngine(events.get(i)) : events.get(i));
+        }
         if (!checkFormatError()) {
             return false;
         }

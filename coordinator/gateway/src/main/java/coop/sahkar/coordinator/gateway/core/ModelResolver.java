@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
@@ -213,8 +213,18 @@ public final class ModelResolver {
                 : id.substring(0, end);
     }
 
-/** Replaces a request's model with its id, if it matches exactly one, and notes a name or alias. */
-public GenerateRequest resolve(GenerateRequest request) {
-  return resolveId(request.getModel()).map(id -> request.toBuilder().setModel(id).setByName(request.getByName() || !ModelNames.isId(request.getModel(), id)).build()).orElse(request);
-}
+    /**
+     * Replaces a request's model with its id, if it matches exactly one, and notes a name or alias.
+     */
+    public GenerateRequest resolve(GenerateRequest request) {
+        return resolveId(request.getModel())
+                .map(id ->
+                        request.toBuilder()
+                                .setModel(id)
+                                .setByName(
+                                        request.getByName()
+                                                || !ModelNames.isId(request.getModel(), id))
+                                .build())
+                .orElse(request);
+    }
 }

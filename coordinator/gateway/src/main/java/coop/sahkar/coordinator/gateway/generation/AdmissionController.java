@@ -104,7 +104,8 @@ public final class AdmissionController {
      * @param sinceMillis when it began to wait, or was admitted
      * @param preempted whether it is a response that waits to continue
      * @param lane requests that wait for a few accounts' workers must not block the rest of the
-     *     model's requests, nor guests' those of members, nor requests that an external engine cannot serve those that it can
+     *     model's requests, nor guests' those of members, nor requests that an external engine
+     *     cannot serve those that it can
      */
     private record Entry(
             Applicant applicant,
@@ -143,7 +144,11 @@ public final class AdmissionController {
         }
 
         private static String laneOf(RouteQuery request, boolean guest, List<String> servedBy) {
-            return lanePrefix(request.model()) + servedBy + request.engines().weights() + new TreeSet<>(request.engines().declined()) + (guest ? " guests" : "");
+            return lanePrefix(request.model())
+                    + servedBy
+                    + request.engines().weights()
+                    + new TreeSet<>(request.engines().declined())
+                    + (guest ? " guests" : "");
         }
 
         /**

@@ -88,7 +88,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     GenerationRun(
             GenerationRunner runner,
-            GenerateRequest request,  Caller caller,
+            GenerateRequest request,
+            Caller caller,
             Workload workload,
             @Nullable Deadline deadline,
             GenerationListener listener) {
@@ -109,7 +110,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
         int tierLimit = caller.tier().contextTokens();
         this.machine =
                 new GenerationStateMachine(
-                        runner.timeouts(), request,
+                        runner.timeouts(),
+                        request,
                         tierLimit == 0 ? estimate : Math.min(estimate, tierLimit),
                         runner.contextLength(request.getModel(), caller),
                         resumed == null ? null : HiddenRoutes.reveal(pool, resumed),
@@ -338,7 +340,11 @@ public final class GenerationRun implements AdmissionController.Applicant {
     /** Without the prefix cache, a standby would keep nothing, so the successor starts at once. */
     private void findSuccessor(Call leaving, RepairQuery original) {
         if (cacheMillis() > 0
-                && !runner.standbys().prepare(standbyTarget(original.current()), original.lost(), original.engines())) {
+                && !runner.standbys()
+                        .prepare(
+                                standbyTarget(original.current()),
+                                original.lost(),
+                                original.engines())) {
             return;
         }
         RepairQuery query = runner.standbys().applyTo(original);
@@ -498,7 +504,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
                         event.hasStarted()
                                 ? ResumePoints.addToStarted(
                                         event, point, guests, machine.engine(), pool.coordinators())
-                                : ResumePoints.addToRerouted(event, point, guests, machine.engine()));
+                                : ResumePoints.addToRerouted(
+                                        event, point, guests, machine.engine()));
             }
             case ClientAction.NotifyWaiting(long millis, var session) ->
                     listener.onWaiting(millis, waitReason(session));

@@ -113,7 +113,8 @@ public final class GenerationRunner implements AutoCloseable {
                 RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
         GenerationRun run =
                 new GenerationRun(
-                        this, bounded, 
+                        this,
+                        bounded,
                         caller,
                         caller.hasFlexLimits() ? Workload.FLEX : workload,
                         deadline,

@@ -1,17 +1,17 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.coordinator.routing.SignedRoute;
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.KvTerms;
@@ -343,18 +343,18 @@ public final class GenerationStateMachine {
     private int callCount;
 
     /** False once the workers have granted a shorter ticket than was asked for. */
-private boolean mayGrow;
+    private boolean mayGrow;
 
-/** The latest route's {@link SignedRoute#positions}; 0 before the first. */
-private int routePositions;
+    /** The latest route's {@link SignedRoute#positions}; 0 before the first. */
+    private int routePositions;
 
-/** The external engine of the latest route, if any. */
-private ShardStatus.Engine engine = ShardStatus.Engine.NONE;
+    /** The external engine of the latest route, if any. */
+    private ShardStatus.Engine engine = ShardStatus.Engine.NONE;
 
-private final Set<String> decliningWorkers = new TreeSet<>();
+    private final Set<String> decliningWorkers = new TreeSet<>();
 
-/** Why an engine last declined the request; the client gets it if no other route exists. */
-private @Nullable Problem declined;
+    /** Why an engine last declined the request; the client gets it if no other route exists. */
+    private @Nullable Problem declined;
 
     /** The tokens delivered since the generation was admitted, or last gave way to others. */
     private int sliceTokens;
@@ -390,7 +390,8 @@ private @Nullable Problem declined;
      */
     public GenerationStateMachine(
             GatewayTimeouts timeouts,
-            GenerateRequest request,  int positions,
+            GenerateRequest request,
+            int positions,
             int contextLength,
             @Nullable Ticket resumedTicket,
             long nowMillis) {
@@ -418,9 +419,11 @@ private @Nullable Problem declined;
     }
 
     /** The external engine of the latest route, if any. */
-ShardStatus.Engine engine() { return engine; }
+    ShardStatus.Engine engine() {
+        return engine;
+    }
 
-/** The progress after which another head would resume now. */
+    /** The progress after which another head would resume now. */
     Checkpoint checkpoint() {
         return new Checkpoint(plan.committed(), plan.deliveredBytes(), plan.firstEpoch());
     }
@@ -457,7 +460,8 @@ ShardStatus.Engine engine() { return engine; }
             apply(event);
         } else if (event instanceof Event.Routed(RouteResult.Found(var route))) {
             emit(new RoutingAction.Release(route.ticket().ticket()));
-        } else if (event instanceof Event.SuccessorFound(var _, var route)) { emit(new RoutingAction.Release(route.ticket().ticket()));
+        } else if (event instanceof Event.SuccessorFound(var _, var route)) {
+            emit(new RoutingAction.Release(route.ticket().ticket()));
         }
         List<Action> result = List.copyOf(actions);
         actions.clear();
@@ -543,17 +547,30 @@ ShardStatus.Engine engine() { return engine; }
                         plan.computeFault(), "the head or its coordinator was lost");
         emit(
                 new RoutingAction.Repair(
-                        new RepairQuery(ticketToReplace(), avoid, plan.nextEpoch(), headPolicy, Set.of(), engineCriteria()), reason)); }
+                        new RepairQuery(
+                                ticketToReplace(),
+                                avoid,
+                                plan.nextEpoch(),
+                                headPolicy,
+                                Set.of(),
+                                engineCriteria()),
+                        reason));
+    }
 
-/** The next route is not bound by the context of this one's engine. */
-private Ticket ticketToReplace() {
-  Ticket ticket = currentTicket();
-  return routePositions > ticket.maxPositions() ? ticket.withMaxPositions(routePositions) : ticket;
-}
+    /** The next route is not bound by the context of this one's engine. */
+    private Ticket ticketToReplace() {
+        Ticket ticket = currentTicket();
+        return routePositions > ticket.maxPositions()
+                ? ticket.withMaxPositions(routePositions)
+                : ticket;
+    }
 
-private EngineCriteria engineCriteria() {
-  return new EngineCriteria(request.getByName() ? EngineCriteria.Weights.ANY : EngineCriteria.Weights.PUBLISHED, decliningWorkers, plan.sessionTokens(RequestRules.estimatePromptTokens(request)));
-}
+    private EngineCriteria engineCriteria() {
+        return new EngineCriteria(
+                request.getByName() ? EngineCriteria.Weights.ANY : EngineCriteria.Weights.PUBLISHED,
+                decliningWorkers,
+                plan.sessionTokens(RequestRules.estimatePromptTokens(request)));
+    }
 
     private RouteQuery routeQuery(Set<String> avoid) {
         RouteQuery query =
@@ -568,7 +585,8 @@ private EngineCriteria engineCriteria() {
                         "",
                         Capability.neededBy(request),
                         request.getServedByList(),
-                        KvTerms.FIXED, engineCriteria());
+                        KvTerms.FIXED,
+                        engineCriteria());
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null
@@ -582,7 +600,12 @@ private EngineCriteria engineCriteria() {
         Problem problem = noRoute.problem();
         if (state != State.QUEUED && noRoute.outlook().isWorthWaiting(request.getHasFallback())) {
             // The failed worker may only have unloaded the model, or may return from an outage.
-            awaitCapacity(Set.of()); } else if (declined != null && !plan.hasRun() && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) { fail(declined, ""); } else if (state != State.QUEUED) {
+            awaitCapacity(Set.of());
+        } else if (declined != null
+                && !plan.hasRun()
+                && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) {
+            fail(declined, "");
+        } else if (state != State.QUEUED) {
             boolean reloading = noRoute.outlook() == RouteOutlook.RELOADING;
             boolean recovering = reloading || noRoute.outlook() == RouteOutlook.HEALING;
             ResumePlan.Decision decision = plan.onNoRoute(problem, recovering, nowMillis);
@@ -615,7 +638,8 @@ private EngineCriteria engineCriteria() {
                 ? query
                 : query.withNeeds(last.required())
                         .withPositions(
-                                Math.min(sessionTokens() + 1, last.maxPositions()), Math.max(routePositions, last.maxPositions()));
+                                Math.min(sessionTokens() + 1, last.maxPositions()),
+                                Math.max(routePositions, last.maxPositions()));
     }
 
     /**
@@ -635,14 +659,18 @@ private EngineCriteria engineCriteria() {
     /** True if the generation needs a longer ticket before these tokens are accepted. */
     private boolean outgrowsTicket(Delta delta) {
         int granted = currentTicket().maxPositions();
-        return (mayGrow || granted < routePositions) && granted < contextLength
+        return (mayGrow || granted < routePositions)
+                && granted < contextLength
                 && delta.getTokensCount() > 0
                 && sessionTokens() + delta.getTokensCount() > granted - TICKET_MARGIN;
     }
 
     /** The head keeps running until the longer ticket takes over, so nothing is computed again. */
     private void growTicket(Call call) {
-        positions = Math.min(contextLength, Math.max(routePositions, 2 * currentTicket().maxPositions()));
+        positions =
+                Math.min(
+                        contextLength,
+                        Math.max(routePositions, 2 * currentTicket().maxPositions()));
         predecessor = call;
         head = null;
         emit(
@@ -651,13 +679,13 @@ private EngineCriteria engineCriteria() {
     }
 
     private void openCall(SignedRoute route) {
-SealedTicket sealed = route.ticket();
+        SealedTicket sealed = route.ticket();
         if (state == State.QUEUED && nowMillis - pausedAtMillis > timeouts.rerouteMillis()) {
             plan.resetRecoveryTimeout();
         }
         mayGrow &= state != State.QUEUED || route.positions() >= positions;
-routePositions = route.positions();
-engine = route.engine();
+        routePositions = route.positions();
+        engine = route.engine();
         sliceStartMillis = sliceTokens == 0 ? nowMillis : sliceStartMillis;
         transitionTo(State.STREAMING);
         releaseRoute();
@@ -820,13 +848,19 @@ engine = route.engine();
         Set<String> avoid = new TreeSet<>(plan.workersToAvoid(nowMillis));
         avoid.add(leaving.workerId());
         RepairQuery query =
-                new RepairQuery(ticketToReplace(),
+                new RepairQuery(
+                        ticketToReplace(),
                         avoid,
-                        plan.nextEpoch(), RepairQuery.HeadPolicy.MAY_REPLACE, Set.of(), engineCriteria());
+                        plan.nextEpoch(),
+                        RepairQuery.HeadPolicy.MAY_REPLACE,
+                        Set.of(),
+                        engineCriteria());
         emit(new RoutingAction.FindSuccessor(leaving, query));
     }
 
-    private void onSuccessorFound(Call leaving, SignedRoute route) { if (!leaving.equals(head)) { emit(new RoutingAction.Release(route.ticket().ticket()));
+    private void onSuccessorFound(Call leaving, SignedRoute route) {
+        if (!leaving.equals(head)) {
+            emit(new RoutingAction.Release(route.ticket().ticket()));
             return;
         }
         cancelPredecessor("its successor was replaced");
@@ -919,7 +953,9 @@ engine = route.engine();
         String workerId = failed.getWorkerId().isEmpty() ? call.workerId() : failed.getWorkerId();
         Problem problem = Problems.fromHead(Wire.fromWire(failed.getProblem()), workerId);
         boolean tooLong = problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
-if (engine.isPresent() && (failed.getDeclined() || tooLong)) { onDeclined(call, problem); } else if (plan.waitsForCapacity(problem)) {
+        if (engine.isPresent() && (failed.getDeclined() || tooLong)) {
+            onDeclined(call, problem);
+        } else if (plan.waitsForCapacity(problem)) {
             awaitCapacity(plan.workersToAvoid(nowMillis));
         } else if (failed.getNoSpare()) {
             retryOrGiveUp(plan.onHeadFoundNoRoute(problem, workerId, nowMillis), workerId);
@@ -929,14 +965,18 @@ if (engine.isPresent() && (failed.getDeclined() || tooLong)) { onDeclined(call, 
     }
 
     /** A new generation starts over on another route; any other continues its failover. */
-private void onDeclined(Call call, Problem problem) {
-  decliningWorkers.add(call.workerId());
-  declined = problem; releaseRoute(); if (!plan.hasRun()) { plan = new ResumePlan(timeouts); }
-  transitionTo(State.BACKOFF);
-  emit(new RoutingAction.ScheduleRetry(0));
-}
+    private void onDeclined(Call call, Problem problem) {
+        decliningWorkers.add(call.workerId());
+        declined = problem;
+        releaseRoute();
+        if (!plan.hasRun()) {
+            plan = new ResumePlan(timeouts);
+        }
+        transitionTo(State.BACKOFF);
+        emit(new RoutingAction.ScheduleRetry(0));
+    }
 
-private void onWorkerFailed(String workerId, Problem problem, boolean violatedProtocol) {
+    private void onWorkerFailed(String workerId, Problem problem, boolean violatedProtocol) {
         emit(new Report.WorkerFailed(workerId, problem, violatedProtocol));
         retryOrGiveUp(plan.onFailure(problem, workerId, nowMillis), workerId);
     }
@@ -1160,9 +1200,11 @@ private void onWorkerFailed(String workerId, Problem problem, boolean violatedPr
         }
 
         /** Whether a head has started or failed the generation. */
-boolean hasRun() { return startForwarded || lastFailure != null; }
+        boolean hasRun() {
+            return startForwarded || lastFailure != null;
+        }
 
-/** Whether a token was committed. */
+        /** Whether a token was committed. */
         boolean hasTokens() {
             return !committed.isEmpty();
         }

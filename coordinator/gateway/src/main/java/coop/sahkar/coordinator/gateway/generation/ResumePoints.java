@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
@@ -36,9 +36,15 @@ public final class ResumePoints {
     static GenerationEvent addToStarted(
             GenerationEvent event,
             @Nullable ResumePoint point,
-            boolean guests, ShardStatus.Engine engine, List<String> coordinators) {
+            boolean guests,
+            ShardStatus.Engine engine,
+            List<String> coordinators) {
         GenerationEvent.Builder builder = event.toBuilder();
-        builder.getStartedBuilder().addAllCoordinators(coordinators).setGuestWorkers(guests).setEngine(engine.product()).setOwnWeights(engine.ownWeights());
+        builder.getStartedBuilder()
+                .addAllCoordinators(coordinators)
+                .setGuestWorkers(guests)
+                .setEngine(engine.product())
+                .setOwnWeights(engine.ownWeights());
         if (point != null) {
             builder.getStartedBuilder().setResume(point);
         }
@@ -56,9 +62,15 @@ public final class ResumePoints {
     }
 
     static GenerationEvent addToRerouted(
-            GenerationEvent event, @Nullable ResumePoint point, boolean guests, ShardStatus.Engine engine) {
+            GenerationEvent event,
+            @Nullable ResumePoint point,
+            boolean guests,
+            ShardStatus.Engine engine) {
         GenerationEvent.Builder builder = event.toBuilder();
-        builder.getReroutedBuilder().setGuestWorkers(guests).setEngine(engine.product()).setOwnWeights(engine.ownWeights());
+        builder.getReroutedBuilder()
+                .setGuestWorkers(guests)
+                .setEngine(engine.product())
+                .setOwnWeights(engine.ownWeights());
         if (point != null) {
             builder.getReroutedBuilder().setResume(point);
         }

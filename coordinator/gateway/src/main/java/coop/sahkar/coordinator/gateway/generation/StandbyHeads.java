@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Checkpoint;
+import coop.sahkar.coordinator.routing.EngineCriteria;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
@@ -74,7 +74,8 @@ final class StandbyHeads {
         if (standbys.size() > MAX_SESSIONS) {
             standbys.pollFirstEntry().getValue().endRound();
         }
-        standby.avoid = avoid; standby.engines = engines;
+        standby.avoid = avoid;
+        standby.engines = engines;
         standby.pending = null;
         if (standby.call != null
                 && now() - standby.lastEventMillis > runner.timeouts().firstTokenMillis()) {
@@ -92,7 +93,8 @@ final class StandbyHeads {
             // Before the first token, the other stages still need the leaving head's rows.
             return !target.checkpoint().committed().isEmpty();
         }
-        standby.startRound(target); return standby.failures >= MAX_FAILURES;
+        standby.startRound(target);
+        return standby.failures >= MAX_FAILURES;
     }
 
     /** Lets the session's standby, if it has one, catch up with the end of a turn. */
@@ -160,7 +162,7 @@ final class StandbyHeads {
     /** The successor of one session's head. Guarded by the enclosing object. */
     private final class Standby implements HeadCall.Receiver {
         Set<String> avoid = Set.of();
-EngineCriteria engines = EngineCriteria.NONE;
+        EngineCriteria engines = EngineCriteria.NONE;
 
         /** The ticket of the latest round; null before the first. */
         @Nullable Ticket ticket;
@@ -199,7 +201,8 @@ EngineCriteria engines = EngineCriteria.NONE;
                             query.lost(),
                             Math.max(query.epoch(), prepared.epoch() + 1),
                             query.headPolicy(),
-                            Set.of(prepared.head().workerId()), query.engines());
+                            Set.of(prepared.head().workerId()),
+                            query.engines());
         }
 
         void startPending() {
@@ -218,17 +221,22 @@ EngineCriteria engines = EngineCriteria.NONE;
             Ticket route = target.route();
             RepairQuery query =
                     new RepairQuery(
-                            route, avoid, route.epoch() + 1, RepairQuery.HeadPolicy.MAY_REPLACE, Set.of(), engines);
+                            route,
+                            avoid,
+                            route.epoch() + 1,
+                            RepairQuery.HeadPolicy.MAY_REPLACE,
+                            Set.of(),
+                            engines);
             if (!(runner.pool().repairs().repair(applyTo(query))
                     instanceof RouteResult.Found(var found))) {
                 return;
             }
             SealedTicket sealed = found.ticket();
-if (found.engine().isPresent()) {
-  runner.pool().routes().release(sealed.ticket());
-  failures = MAX_FAILURES; // an engine takes over without preparation
-  return;
-}
+            if (found.engine().isPresent()) {
+                runner.pool().routes().release(sealed.ticket());
+                failures = MAX_FAILURES; // an engine takes over without preparation
+                return;
+            }
             RouteStage head = sealed.ticket().head();
             boolean sameHead = ticket != null && ticket.head().equals(head);
             roundRows = sameHead ? missingRows(target) : target.tokens();

@@ -109,7 +109,11 @@ public final class OllamaService extends JsonService {
                         fields,
                         operation == Operation.CHAT,
                         conversation,
-                        models.aliasModels(name).size() > 1 ? name : ModelNames.isId(name, model.getModelId()) ? model.getModelId() : models.shortId(model),
+                        models.aliasModels(name).size() > 1
+                                ? name
+                                : ModelNames.isId(name, model.getModelId())
+                                        ? model.getModelId()
+                                        : models.shortId(model),
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
         return dispatcher.start(

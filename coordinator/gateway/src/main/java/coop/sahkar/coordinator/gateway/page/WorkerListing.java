@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway.page;
 
-import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -228,11 +228,14 @@ public final class WorkerListing {
         fields.put("sessions", sessions);
         fields.put("load_percent", cells == 0 ? 0 : reserved * 100 / cells);
         if (hello.getLendsEngine()) {
- long slots = worker.getEnginesList().stream().mapToLong(engine -> engine.getShard().getMaxSessions()).sum();
- fields.put("load_percent", slots == 0 ? 0 : Math.min(100, sessions * 100L / slots));
- fields.put("engines", StatusFields.engines(worker));
-}
-fields.put("relayed", isRelayed(worker));
+            long slots =
+                    worker.getEnginesList().stream()
+                            .mapToLong(engine -> engine.getShard().getMaxSessions())
+                            .sum();
+            fields.put("load_percent", slots == 0 ? 0 : Math.min(100, sessions * 100L / slots));
+            fields.put("engines", StatusFields.engines(worker));
+        }
+        fields.put("relayed", isRelayed(worker));
         fields.put(
                 "links",
                 worker.getLatenciesList().stream()

@@ -37,7 +37,12 @@ public final class GrpcResponseFormat {
                                     parseSchema(request.getJsonSchema(), "json_schema"),
                                     "json_schema");
                 };
-        GenerateRequest.Builder builder = request.toBuilder().clearForm().clearRequiredTools().clearGrammarSchema().clearByName();
+        GenerateRequest.Builder builder =
+                request.toBuilder()
+                        .clearForm()
+                        .clearRequiredTools()
+                        .clearGrammarSchema()
+                        .clearByName();
         String grammar =
                 ResponseFormat.validateGrammar(request.getSampling().getGrammar(), "grammar");
 
@@ -53,7 +58,12 @@ public final class GrpcResponseFormat {
             }
             ToolReader.Tools tools = new ToolReader.Tools(offered, required, true);
             grammar = tools.grammar(textGrammar, new ArrayList<>());
-if (offered.isEmpty()) { builder.setGrammarSchema(request.hasJsonObject() ? ResponseFormat.ANY_OBJECT : request.getJsonSchema()); }
+            if (offered.isEmpty()) {
+                builder.setGrammarSchema(
+                        request.hasJsonObject()
+                                ? ResponseFormat.ANY_OBJECT
+                                : request.getJsonSchema());
+            }
         }
         builder.getSamplingBuilder().setGrammar(grammar);
         return builder.build();

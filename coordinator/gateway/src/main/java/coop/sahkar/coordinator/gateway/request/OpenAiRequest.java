@@ -245,8 +245,10 @@ public record OpenAiRequest(
         }
         String textGrammar = ResponseFormat.of(fields, !tools.offered().isEmpty(), adjustedFields);
         String grammar = tools.grammar(textGrammar, adjustedFields);
-        if (!grammar.isEmpty() && tools.offered().isEmpty()) { generate.setGrammarSchema(ResponseFormat.schemaOf(fields, grammar, adjustedFields)); }
-if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
+        if (!grammar.isEmpty() && tools.offered().isEmpty()) {
+            generate.setGrammarSchema(ResponseFormat.schemaOf(fields, grammar, adjustedFields));
+        }
+        if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
             generate.getChatBuilder().setContinuesLast(true);
         }
         generate.setSampling(

@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import coop.sahkar.coordinator.gateway.core.Json;
-import java.util.ArrayList;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
 import coop.sahkar.coordinator.gateway.grammar.SchemaRelaxer;
 import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.grammar.GrammarException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -23,9 +23,9 @@ public final class ResponseFormat {
             Pattern.compile("(\"(?:\\\\.|[^\"\\\\])*+\"|\\[(?:\\\\.|[^\\]\\\\])*+\\])|#[^\\n]*");
 
     /** The schema of {@code json_object}. */
-static final String ANY_OBJECT = "{\"type\":\"object\"}";
+    static final String ANY_OBJECT = "{\"type\":\"object\"}";
 
-private ResponseFormat() {}
+    private ResponseFormat() {}
 
     /**
      * Returns the grammar for a response format.
@@ -87,18 +87,28 @@ private ResponseFormat() {}
     }
 
     /** Returns the JSON schema that {@link #of} has compiled in full; otherwise an empty string. */
-static String schemaOf(JsonFields fields, String grammar, List<String> adjusted) {
-  if (grammar.equals(SchemaGrammar.anyObject())) { return ANY_OBJECT; }
-  List<String> paths = new ArrayList<>(List.of("/guided_json", "/structured_outputs/json", "/json_schema"));
-  if (!adjusted.contains(FIELD)) {
-    if (fields.object().at("/response_format/type").asString("").equals("json_schema")) { paths.add("/response_format/json_schema/schema"); }
-    paths.add("/response_format/schema");
-  }
-  return paths.stream().map(fields.object()::at).filter(schema -> !schema.isMissingNode() && !schema.isNull()).findFirst()
-      .map(schema -> schema.isString() ? schema.asString() : Json.write(schema)).orElse("");
-}
+    static String schemaOf(JsonFields fields, String grammar, List<String> adjusted) {
+        if (grammar.equals(SchemaGrammar.anyObject())) {
+            return ANY_OBJECT;
+        }
+        List<String> paths =
+                new ArrayList<>(
+                        List.of("/guided_json", "/structured_outputs/json", "/json_schema"));
+        if (!adjusted.contains(FIELD)) {
+            if (fields.object().at("/response_format/type").asString("").equals("json_schema")) {
+                paths.add("/response_format/json_schema/schema");
+            }
+            paths.add("/response_format/schema");
+        }
+        return paths.stream()
+                .map(fields.object()::at)
+                .filter(schema -> !schema.isMissingNode() && !schema.isNull())
+                .findFirst()
+                .map(schema -> schema.isString() ? schema.asString() : Json.write(schema))
+                .orElse("");
+    }
 
-/** Validates a caller's grammar and strips its comments, which heads do not accept. */
+    /** Validates a caller's grammar and strips its comments, which heads do not accept. */
     static String validateGrammar(String grammar, String path) {
         if (grammar.isBlank()) {
             return "";

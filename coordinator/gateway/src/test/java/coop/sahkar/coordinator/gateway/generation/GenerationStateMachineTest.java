@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.coordinator.liveness.ShardStatus;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
@@ -15,6 +14,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadAct
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Report;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.State;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
@@ -60,7 +60,9 @@ class GenerationStateMachineTest {
     private GenerationStateMachine machine =
             new GenerationStateMachine(
                     TIMEOUTS,
-                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),  POSITIONS, POSITIONS,
+                    GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").build(),
+                    POSITIONS,
+                    POSITIONS,
                     null,
                     0);
     private long nowMillis;
@@ -145,7 +147,7 @@ class GenerationStateMachineTest {
                 .setHeight(480);
         machine =
                 new GenerationStateMachine(
-                        TIMEOUTS, request.build(),  POSITIONS, POSITIONS, null, 0);
+                        TIMEOUTS, request.build(), POSITIONS, POSITIONS, null, 0);
         RouteQuery query = ((RoutingAction.Enqueue) handle(new Event.Start()).getFirst()).query();
         assertThat(query.images()).isTrue();
         assertThat(query.kv().expectedTokens()).isBetween(300, 320);
@@ -297,28 +299,58 @@ class GenerationStateMachineTest {
     }
 
     @Test
-void aGenerationLeavesAnEngineNearTheEndOfItsContext() {
-  GenerateRequest request = GenerateRequest.newBuilder().setModel("m@d").setPrompt("x").setMaxTokens(500).build();
-  machine = new GenerationStateMachine(TIMEOUTS, request, 600, 8192, null, 0);
-  handle(new Event.Start());
-  handle(new Event.Routed(new RouteResult.Found(new SignedRoute(ROUTE_A, new ShardStatus.Engine("vLLM", false, 1), 600))));
-  receive(CALL_A, STARTED);
-  assertThat(receive(CALL_A, token(0))).last().isInstanceOfSatisfying(RoutingAction.AwaitCapacity.class, wait -> assertThat(wait.query().positions()).isEqualTo(600));
-}
+    void aGenerationLeavesAnEngineNearTheEndOfItsContext() {
+        GenerateRequest request =
+                GenerateRequest.newBuilder()
+                        .setModel("m@d")
+                        .setPrompt("x")
+                        .setMaxTokens(500)
+                        .build();
+        machine = new GenerationStateMachine(TIMEOUTS, request, 600, 8192, null, 0);
+        handle(new Event.Start());
+        handle(
+                new Event.Routed(
+                        new RouteResult.Found(
+                                new SignedRoute(
+                                        ROUTE_A, new ShardStatus.Engine("vLLM", false, 1), 600))));
+        receive(CALL_A, STARTED);
+        assertThat(receive(CALL_A, token(0)))
+                .last()
+                .isInstanceOfSatisfying(
+                        RoutingAction.AwaitCapacity.class,
+                        wait -> assertThat(wait.query().positions()).isEqualTo(600));
+    }
 
-@Test
-void aDeclinedRequestQueuesForAFullRouteWithoutAFailure() {
-  handle(new Event.Start());
-  handle(new Event.Routed(new RouteResult.Found(new SignedRoute(ROUTE_A, new ShardStatus.Engine("vLLM", false, 1), POSITIONS))));
-  GenerationEvent.Builder declined = Problems.failedEvent(Problem.inField("min_p", "It lacks min_p."), "").toBuilder();
-  declined.getFailedBuilder().setDeclined(true);
-  assertThat(receive(CALL_A, declined.build())).containsExactly(new RoutingAction.Release(ROUTE_A.ticket()), new RoutingAction.ScheduleRetry(0));
-  handle(new Event.RetryDue());
-  assertThat(handle(new Event.Routed(new RouteResult.NoRoute(Problem.of(Problem.Kind.OVERLOADED, "Full.")))))
-     .singleElement().isInstanceOfSatisfying(RoutingAction.Requeue.class, wait -> assertThat(wait.query().engines().declined()).containsExactly("a"));
-}
+    @Test
+    void aDeclinedRequestQueuesForAFullRouteWithoutAFailure() {
+        handle(new Event.Start());
+        handle(
+                new Event.Routed(
+                        new RouteResult.Found(
+                                new SignedRoute(
+                                        ROUTE_A,
+                                        new ShardStatus.Engine("vLLM", false, 1),
+                                        POSITIONS))));
+        GenerationEvent.Builder declined =
+                Problems.failedEvent(Problem.inField("min_p", "It lacks min_p."), "").toBuilder();
+        declined.getFailedBuilder().setDeclined(true);
+        assertThat(receive(CALL_A, declined.build()))
+                .containsExactly(
+                        new RoutingAction.Release(ROUTE_A.ticket()),
+                        new RoutingAction.ScheduleRetry(0));
+        handle(new Event.RetryDue());
+        assertThat(
+                        handle(
+                                new Event.Routed(
+                                        new RouteResult.NoRoute(
+                                                Problem.of(Problem.Kind.OVERLOADED, "Full.")))))
+                .singleElement()
+                .isInstanceOfSatisfying(
+                        RoutingAction.Requeue.class,
+                        wait -> assertThat(wait.query().engines().declined()).containsExactly("a"));
+    }
 
-@Test
+    @Test
     void anIllegalTransitionThrows() {
         streamFirstToken();
         assertThatIllegalStateException()

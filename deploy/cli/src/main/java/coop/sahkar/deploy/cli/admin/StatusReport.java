@@ -140,17 +140,34 @@ public final class StatusReport {
                                                 : c.remedy()));
             }
         }
-        return table + owners(status) + lines(engines(status)) + lines(lacking) + lines(workerProblems(status));
+        return table
+                + owners(status)
+                + lines(engines(status))
+                + lines(lacking)
+                + lines(workerProblems(status));
     }
 
     /** Describes each model that an external engine serves. */
-static List<String> engines(PoolStatus status) {
-  return status.getWorkersList().stream().flatMap(worker -> worker.getEnginesList().stream().map(engine ->
-     "%s serves %s with %s: %s, %d of %d slots in use, %d tokens each".formatted(Outages.name(worker), modelName(engine.getShard().getModelId()), engine.getProduct(),
-        engine.getOwnWeights() ? "own copy" : "published file", engine.getShard().getSessions(), engine.getShard().getMaxSessions(), engine.getShard().getKvCells()))).toList();
-}
+    static List<String> engines(PoolStatus status) {
+        return status.getWorkersList().stream()
+                .flatMap(worker ->
+                        worker.getEnginesList().stream()
+                                .map(engine ->
+                                        "%s serves %s with %s: %s, %d of %d slots in use, %d tokens each"
+                                                .formatted(
+                                                        Outages.name(worker),
+                                                        modelName(engine.getShard().getModelId()),
+                                                        engine.getProduct(),
+                                                        engine.getOwnWeights()
+                                                                ? "own copy"
+                                                                : "published file",
+                                                        engine.getShard().getSessions(),
+                                                        engine.getShard().getMaxSessions(),
+                                                        engine.getShard().getKvCells())))
+                .toList();
+    }
 
-/** Lists the workers of each owner, and marks owners that no certificate proves. */
+    /** Lists the workers of each owner, and marks owners that no certificate proves. */
     private static String owners(PoolStatus status) {
         Map<String, String> workers =
                 status.getWorkersList().stream()

@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.admin;
 
-import java.util.stream.Collectors;
 import coop.sahkar.deploy.cli.admin.StatusReport.Row;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.Outages;
@@ -15,6 +14,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 /**
  * Formats a pool's status for one screen: at most 80 columns and 30 lines, whatever the pool's
@@ -102,7 +102,12 @@ final class StatusSummary {
                     row.layers(),
                     row.state());
         }
-        return table.abbreviated(COLUMNS) + omitted(rows.size() - MAX_WORKER_ROWS, "row") + StatusReport.engines(status).stream().limit(MAX_WORKER_ROWS).map(StatusSummary::line).collect(Collectors.joining());
+        return table.abbreviated(COLUMNS)
+                + omitted(rows.size() - MAX_WORKER_ROWS, "row")
+                + StatusReport.engines(status).stream()
+                        .limit(MAX_WORKER_ROWS)
+                        .map(StatusSummary::line)
+                        .collect(Collectors.joining());
     }
 
     /** Failures and transitions first, then serving workers, then those with nothing to do. */

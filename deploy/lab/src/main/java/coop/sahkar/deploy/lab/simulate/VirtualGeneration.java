@@ -87,7 +87,7 @@ final class VirtualGeneration {
                                 .setModel(request.modelId())
                                 .setMaxTokens(request.maxTokens())
                                 .addAllServedBy(firstRoute.ticket().ticket().servedBy())
-                                .build(), 
+                                .build(),
                         request.positions(),
                         request.positions(),
                         null,

@@ -60,7 +60,8 @@ final class VirtualRepairCall {
                                         request.lost(),
                                         current.epoch() + 1,
                                         RepairQuery.HeadPolicy.KEEP,
-                                        Set.copyOf(request.preferred()), EngineCriteria.NONE));
+                                        Set.copyOf(request.preferred()),
+                                        EngineCriteria.NONE));
         if (path.isConnected()) {
             worker.schedule(path.latencyMillis(), () -> onResponse(response));
         } else {
