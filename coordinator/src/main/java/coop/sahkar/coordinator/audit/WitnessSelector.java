@@ -184,6 +184,7 @@ final class WitnessSelector {
     Optional<HeldShard> layersFor(CheckedWorker subject) {
         List<HeldShard> choices =
                 state.models().values().stream()
+                        .filter(model -> model.manifest().hasWeights())
                         .sorted(
                                 Comparator.comparing((ModelRecord model) ->
                                                 ModelTask.of(model.manifest())
