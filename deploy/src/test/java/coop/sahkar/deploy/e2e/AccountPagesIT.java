@@ -374,6 +374,7 @@ class AccountPagesIT extends InBrowser {
         command.getByText("-Engine 'http://localhost:11434'").waitFor();
         assertThat(command.textContent()).doesNotContain("-Memory");
         member.assertNoProblems();
+        member.screenshot("invite-engine");
         page.getByLabel("Its address").fill("localhost'; echo '");
         page.getByText("Enter an address such as").waitFor();
         assertThat(command.count()).isZero();

@@ -5,7 +5,6 @@ import coop.sahkar.worker.external.EngineStatus;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -69,19 +68,24 @@ public record LentEngine(String url, EngineStatus status) {
         return Stream.concat(Stream.of(title), details).toList();
     }
 
-    /** Why the engine serves nothing. Unused models are no problem while another one serves. */
-    public Optional<String> problem() {
-        String problem =
-                status.problem().isEmpty()
-                        ? status.models().stream()
-                                .filter(model -> !model.problem().isEmpty())
-                                .limit(MAX_PROBLEMS)
-                                .map(LentEngine::describe)
-                                .collect(Collectors.joining(" "))
-                        : printable(status.problem());
-        return problem.isEmpty() || isServing() || isTesting()
-                ? Optional.empty()
-                : Optional.of(problem);
+    /** Records why the engine serves nothing. Unused models are no problem while one serves. */
+    public void updateProblems(Problems problems) {
+        String unserved =
+                status.models().stream()
+                        .filter(_ -> status.problem().isEmpty() && !isServing() && !isTesting())
+                        .limit(MAX_PROBLEMS)
+                        .map(LentEngine::describe)
+                        .collect(Collectors.joining(" "));
+        update(problems, Problems.Kind.ENGINE, printable(status.problem()));
+        update(problems, Problems.Kind.ENGINE_MODELS, unserved);
+    }
+
+    private static void update(Problems problems, Problems.Kind kind, String message) {
+        if (message.isEmpty()) {
+            problems.resolve(kind);
+        } else {
+            var _ = problems.record(kind, message);
+        }
     }
 
     private static String describe(EngineStatus.Model model) {

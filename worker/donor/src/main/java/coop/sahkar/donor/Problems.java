@@ -5,6 +5,7 @@ import java.time.InstantSource;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -23,8 +24,10 @@ public final class Problems {
         LINE,
         SHARD,
         GPU,
-        /** The external engine serves no model. */
+        /** The external engine cannot be used. */
         ENGINE,
+        /** None of the engine's models is served. The page shows that by itself. */
+        ENGINE_MODELS,
         /** The pool has found wrong results. */
         QUARANTINE,
         CONTROLS,
@@ -47,6 +50,9 @@ public final class Problems {
          */
         RECORD
     }
+
+    private static final Set<Kind> SHOWN_APART =
+            Set.of(Kind.RECORD, Kind.MODELS, Kind.UNMATCHED_MODELS, Kind.ENGINE_MODELS);
 
     /** A problem, and when it began. */
     public record Problem(String message, Instant since) {}
@@ -76,7 +82,7 @@ public final class Problems {
     /** Records a problem that the caller prints itself; returns whether it is new. */
     public synchronized boolean record(Kind kind, String message) {
         boolean isNew = !message.equals(current.put(kind, message));
-        if (isNew && kind != Kind.RECORD && kind != Kind.MODELS && kind != Kind.UNMATCHED_MODELS) {
+        if (isNew && !SHOWN_APART.contains(kind)) {
             last = new Problem(message, clock.instant());
         }
         return isNew;

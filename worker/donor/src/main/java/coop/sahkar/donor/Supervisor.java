@@ -330,6 +330,7 @@ public final class Supervisor implements AutoCloseable {
             problems.resolve(Problems.Kind.CONNECTION);
             problems.resolve(Problems.Kind.SHARD);
             problems.resolve(Problems.Kind.ENGINE);
+            problems.resolve(Problems.Kind.ENGINE_MODELS);
         }
         if (!next.equals(pause)) {
             pause = next;

@@ -56,7 +56,7 @@ class WorkerConsoleTest {
 
         Model unknown = new Model("b\033", "", false, 0, 0, "Publish it.");
         console.onEngineChanged(new EngineStatus("Ollama", "", List.of(unknown), 0, 0));
-        assertThat(console.problems().current()).containsKey(Problems.Kind.ENGINE);
+        assertThat(console.problems().current()).containsOnlyKeys(Problems.Kind.ENGINE_MODELS);
 
         Model served = new Model("a:1b", "tiny@12ab", true, 4096, 1, "");
         console.onEngineChanged(new EngineStatus("Ollama", "", List.of(unknown, served), 0, 0));

@@ -55,7 +55,9 @@ public interface WorkerListener {
     /** The hosted shards have changed. Poll {@code WorkerNode.shards} for fetch progress. */
     default void onShardsChanged(List<ShardStatus> shards) {}
 
-    /** The external engine's state has changed. Poll {@code WorkerNode.engineStatus} for counters. */
+    /**
+     * The external engine's state has changed. Poll {@code WorkerNode.engineStatus} for counters.
+     */
     default void onEngineChanged(EngineStatus status) {}
 
     /**

@@ -96,7 +96,9 @@ public record WorkerOptions(
         codecs = List.copyOf(codecs);
         require(!coordinators.isEmpty(), "a worker needs at least one coordinator, host:port");
         require(port >= 0 && port <= MAX_PORT, "the port must be from 0 to 65535, not " + port);
-        require(memoryBytes > 0 || engine.isPresent(), "the memory to lend must be greater than zero");
+        require(
+                memoryBytes > 0 || engine.isPresent(),
+                "the memory to lend must be greater than zero");
         require(diskBytes > 0, "the disk space to lend must be greater than zero");
         require(logDiskBytes >= 0, "the disk space for hidden states cannot be negative");
         require(cacheDiskBytes >= 0, "the disk space for cached chats cannot be negative");

@@ -204,7 +204,7 @@ public final class DoctorCommand extends Subcommand {
         Map<String, Object> values = Map.of("reason", message.replaceFirst("[.?]$", ""));
         return switch (kind) {
             case STOPPED -> Finding.of(Urgency.NOW, FindingType.WORKER_PROBLEM, values);
-            case ENGINE ->
+            case ENGINE, ENGINE_MODELS ->
                     Finding.of(
                             Urgency.SOON,
                             FindingType.WORKER_PROBLEM,

@@ -85,6 +85,11 @@ public final class MemoryEstimate {
                             ? "."
                             : ". No worker is connected: the model is ready once workers lend that much.");
         }
+        if (capacity.lentBytes() == 0
+                && pool.getWorkersList().stream()
+                        .anyMatch(worker -> worker.getHello().getLendsEngine())) {
+            return needed + ", or none if a member's engine serves it.";
+        }
         long pinned = capacity.pinnedBytes(fit.getName());
         String lent =
                 "%s; %s %s%s."

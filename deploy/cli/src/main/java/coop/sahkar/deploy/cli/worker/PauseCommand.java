@@ -54,7 +54,7 @@ public final class PauseCommand extends Subcommand {
                                 .map(state ->
                                         state.pause().isPaused()
                                                 ? (state.pause().message()
-                                                        + ". Its memory is free."
+                                                        + freed(state)
                                                         + warning(state))
                                                 : "The pause is over already.")
                                 .orElse(
@@ -62,6 +62,12 @@ public final class PauseCommand extends Subcommand {
                                                 .formatted(folder.path())));
         out().flush();
         return ExitCode.OK;
+    }
+
+    private static String freed(WorkerState state) {
+        return state.engine().isEmpty()
+                ? ". Its memory is free."
+                : ". The engine keeps running, without requests from the pool.";
     }
 
     private static String warning(WorkerState state) {

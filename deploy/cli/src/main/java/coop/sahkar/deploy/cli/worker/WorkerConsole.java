@@ -147,12 +147,7 @@ final class WorkerConsole implements WorkerListener {
     @Override
     public void onEngineChanged(EngineStatus status) {
         LentEngine engine = new LentEngine(engineUrl, status);
-        engine.problem()
-                .ifPresentOrElse(
-                        problem -> {
-                            var _ = problems.record(Problems.Kind.ENGINE, problem);
-                        },
-                        () -> problems.resolve(Problems.Kind.ENGINE));
+        engine.updateProblems(problems);
         List<String> lines = engine.lines();
         List<String> printed = engineLines.getAndSet(lines);
         lines.stream()
