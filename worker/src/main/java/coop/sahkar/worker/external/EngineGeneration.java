@@ -1,5 +1,6 @@
 package coop.sahkar.worker.external;
 
+import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
@@ -103,13 +104,10 @@ final class EngineGeneration {
                         .grammar(awaited ? "" : sampling.grammar())
                         .stop(new Sampling.Stop(sampling.stop().tokens(), minTokens))
                         .build();
-        try (EngineTokens reply =
-                model.complete(
-                        model.request(
-                                Arrays.copyOf(tokens, sent),
-                                maxLength - sent,
-                                applied,
-                                awaited ? "" : schema))) {
+        CompletionRequest request =
+                model.request(
+                        Arrays.copyOf(tokens, sent), maxLength - sent, applied, awaited ? "" : schema);
+        try (EngineTokens reply = model.complete(request)) {
             while (!head.isDone()) {
                 Optional<EngineTokens.Token> next = reply.next();
                 onToken.run();

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.external;
 
+import coop.sahkar.proto.grammar.GrammarException;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
@@ -87,11 +88,6 @@ final class EngineHead implements HeadHost.HeadModel {
         return slots;
     }
 
-    @Override
-    public boolean isExternal() {
-        return true;
-    }
-
     /** The host ends the generations of an engine that hangs. */
     @Override
     public boolean isBusy() {
@@ -106,7 +102,7 @@ final class EngineHead implements HeadHost.HeadModel {
             throw EngineRequests.rejected("", product, "cannot prepare for a handover");
         }
         String schema = request.getGrammarSchema();
-        Sampling sampling = EngineRequests.accept(prepared, schema, model, product);
+        Sampling sampling = EngineRequests.accept(request, prepared, model, product);
         return start -> start(new Run(start, sampling, schema));
     }
 
@@ -249,6 +245,8 @@ final class EngineHead implements HeadHost.HeadModel {
                 onFailure(e);
             } catch (InterruptedException _) {
                 fail(lost("it was stopped"));
+            } catch (GrammarException e) {
+                fail(Problem.inField("grammar", String.valueOf(e.getMessage())));
             } catch (RuntimeException e) {
                 LOG.error("internal error in a generation on {}", product, e);
                 fail(lost("the worker had an internal error"));

@@ -24,7 +24,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
@@ -60,7 +59,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     private final Consumer<EngineStatus> onChange;
     private final Time time;
     private final EngineActivity activity;
-    private final ScheduledExecutorService poller;
+    private final Thread poller = Thread.ofPlatform().name("engine-host").daemon().unstarted(this::run);
 
     /** With the withdrawn ones whose generations still run. */
     private final List<Attachment> attachments = new CopyOnWriteArrayList<>();
@@ -68,7 +67,8 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     private volatile EngineStatus status = new EngineStatus("", "", List.of(), 0, 0);
     private volatile boolean leaving;
     private volatile long nextPollMillis = Long.MIN_VALUE;
-    private volatile @Nullable Thread probing;
+    private volatile boolean probing;
+    private volatile boolean closed;
     private volatile @Nullable Future<?> watchdog;
 
     // The fields below belong to the polling thread.
@@ -102,15 +102,19 @@ public final class EngineHost implements HeadHost, AutoCloseable {
         this.time = time;
         this.activity = new EngineActivity(time);
         this.matcher = new ModelMatcher(pool, options.models());
-        this.poller = time.newScheduler("engine-host");
     }
 
     public void start() {
-        var _ = poller.scheduleWithFixedDelay(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        poller.start();
         watchdog =
                 time.timer()
                         .scheduleWithFixedDelay(
                                 this::endHang, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    @Override
+    public boolean isExternal() {
+        return true;
     }
 
     @Override
@@ -158,21 +162,26 @@ public final class EngineHost implements HeadHost, AutoCloseable {
                 one.withdraw(reason);
                 one.head.failAll(reason);
             }
-            Optional.ofNullable(probing).ifPresent(Thread::interrupt);
+            if (probing) {
+ poller.interrupt();
+ }
         }
     }
 
-    private void tick() {
-        try {
-            attachments.stream().filter(one -> one.withdrawn).forEach(this::release);
-            if (!leaving && time.monotonicMillis() >= nextPollMillis) {
-                nextPollMillis = time.monotonicMillis() + ENGINE_POLL_MILLIS;
-                poll();
+    private void run() {
+        while (!closed) {
+            try {
+                attachments.stream().filter(one -> one.withdrawn).forEach(this::release);
+                if (!leaving && time.monotonicMillis() >= nextPollMillis) {
+                    nextPollMillis = time.monotonicMillis() + ENGINE_POLL_MILLIS;
+                    poll();
+                }
+                time.sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
+            } catch (InterruptedException _) {
+                // The host is closed, or a probe has ended just before its interrupt.
+            } catch (RuntimeException e) {
+                LOG.error("internal error in the engine host", e);
             }
-        } catch (InterruptedException _) {
-            Thread.currentThread().interrupt();
-        } catch (RuntimeException e) {
-            LOG.error("internal error in the engine host", e);
         }
     }
 
@@ -337,15 +346,15 @@ public final class EngineHost implements HeadHost, AutoCloseable {
 
     private int probe(OpenModel model) throws EngineException, InterruptedException {
         try (var _ = activity.begin(1)) {
-            probing = Thread.currentThread();
+            probing = true;
             return new EngineProbe(model, time).run();
         } catch (InterruptedException e) {
-            if (poller.isShutdown()) {
+            if (closed) {
                 throw e;
             }
             throw new EngineException(EngineException.Kind.UNAVAILABLE, "it generates nothing");
         } finally {
-            probing = null;
+            probing = false;
         }
     }
 
@@ -390,9 +399,10 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     @Override
     public void close() {
         Optional.ofNullable(watchdog).ifPresent(task -> task.cancel(false));
-        poller.shutdownNow();
+        closed = true;
+        poller.interrupt();
         try {
-            var _ = poller.awaitTermination(ENGINE_POLL_MILLIS, TimeUnit.MILLISECONDS);
+            poller.join(ENGINE_POLL_MILLIS);
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.external;
 
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.worker.prompt.ChatDetokenizers;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -19,10 +21,9 @@ final class EngineRequests {
      * Returns the sampling with which the engine serves a request. It lacks the grammar of optional
      * tool calls if the engine takes none; the calls are then only parsed.
      *
-     * @param schema what the grammar was compiled from; empty if unknown
      * @throws RejectedRequestException with the name of what the engine lacks
      */
-    static Sampling accept(PreparedRequest request, String schema, OpenModel model, String product)
+    static Sampling accept(GenerateRequest asked, PreparedRequest request, OpenModel model, String product)
             throws RejectedRequestException {
         Sampling sampling = request.sampling();
         int[] tokens =
@@ -32,11 +33,20 @@ final class EngineRequests {
             throw new RejectedRequestException(
                     Problem.inField("prompt", "The prompt has a token that the model lacks."));
         }
-        CompletionRequest completion = model.request(tokens, request.maxTokens(), sampling, schema);
+        CompletionRequest completion = model.request(tokens, request.maxTokens(), sampling, asked.getGrammarSchema());
         if (!model.completer().takesTokens()
                 && !model.codec().keepsMarkers(tokens, completion.text())) {
             throw rejected(
                     "messages", product, "would read text in the prompt as a control token");
+        }
+        boolean hasTools = asked.getChat().getToolsCount() > 0;
+        if (asked.hasChat()
+                && !model.completer().returnsControlTokens()
+                && ChatDetokenizers.readsControlTokens(model.template(), model.vocabulary(), hasTools)) {
+            throw rejected(
+                    hasTools ? "tools" : "messages",
+                    product,
+                    "may drop the control tokens that delimit this model's reasoning or tool calls");
         }
         if (request.committed().length > 0 && hasBegunGrammar(request, tokens, model)) {
             throw rejected("response_format", product, "cannot resume a constrained response");
@@ -44,12 +54,13 @@ final class EngineRequests {
         if (CallSyntax.allowsText(sampling.grammar())
                 && model.completer().unsupported(completion).isPresent()) {
             sampling = sampling.toBuilder().grammar("").build();
-            completion = new CompletionRequest(tokens, completion.text(), 1, sampling, "");
+            completion = new CompletionRequest(tokens, completion.text(), request.maxTokens(), sampling, "");
         }
         Optional<String> lacking = lackedByAll(sampling);
         lacking = lacking.isPresent() ? lacking : model.completer().unsupported(completion);
         if (lacking.isPresent()) {
-            throw rejected(lacking.get(), product, "does not support " + lacking.get());
+            String field = hasTools && lacking.get().equals("grammar") ? "tool_choice" : lacking.get();
+            throw rejected(field, product, "does not support this " + field);
         }
         return sampling;
     }

@@ -2,6 +2,9 @@ package coop.sahkar.worker.external;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import coop.sahkar.worker.llama.sampling.TokenGrammar;
+import coop.sahkar.worker.llama.sampling.TokenTexts;
+import org.jspecify.annotations.Nullable;
 import coop.sahkar.worker.external.api.Completer;
 import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.external.api.EngineException;
@@ -27,16 +30,32 @@ final class EngineTokens implements AutoCloseable {
     private final TextCodec codec;
     private final Sampling sampling;
     private final Queue<Token> pending = new ArrayDeque<>();
+
+    /** Checks the output, since llama-server ignores a grammar that it cannot parse. */
+    private final @Nullable TokenGrammar grammar;
+
     private boolean ended;
     private boolean textMatchesIds = true;
 
     EngineTokens(
             Completer completer, CompletionRequest request, Vocabulary vocabulary, TextCodec codec)
             throws EngineException, InterruptedException {
-        this.stream = completer.complete(request);
         this.vocabulary = vocabulary;
         this.codec = codec;
         this.sampling = request.sampling();
+        // An engine that takes only a schema compiles it to a grammar of its own.
+        CompletionRequest withoutSchema =
+                new CompletionRequest(request.tokens(), "", request.maxTokens(), sampling, "");
+        this.grammar =
+                EngineRequests.isStrict(sampling) && completer.unsupported(withoutSchema).isEmpty()
+                        ? TokenGrammar.of(
+                                sampling.grammar(),
+                                new TokenTexts(
+                                        vocabulary.size(),
+                                        vocabulary::pieceWithSpecial,
+                                        vocabulary::isEndOfGeneration))
+                        : null;
+        this.stream = completer.complete(request);
     }
 
     /** Waits for the next token; empty at the end. */
@@ -70,6 +89,10 @@ final class EngineTokens implements AutoCloseable {
         for (int id : ids) {
             if (id < 0 || id >= vocabulary.size()) {
                 throw malformed("it has returned a token that the model does not have");
+            }
+            if (grammar != null && !grammar.accept(id)) {
+                throw new EngineException(
+                        EngineException.Kind.REJECTED, "its output breaks the requested grammar");
             }
             pending.add(new Token(id, logprobs(id, chunk.logprobs())));
         }

@@ -17,6 +17,14 @@ public interface HeadHost {
     /** Returns the model's head for this span, if this worker currently serves it. */
     Optional<HeadModel> find(String modelId, Span span);
 
+    /**
+     * True if the heads are an external engine's. Their sessions never enter the ring, and another
+     * route may serve a request that they reject.
+     */
+    default boolean isExternal() {
+        return false;
+    }
+
     /** A running head stage of one model. */
     interface HeadModel {
         Vocabulary vocabulary();
@@ -40,11 +48,6 @@ public interface HeadHost {
 
         /** True if the engine is working and within its batch's deadline. */
         default boolean isBusy() {
-            return false;
-        }
-
-        /** True if another route may serve a request that this head rejects. */
-        default boolean isExternal() {
             return false;
         }
 

@@ -84,7 +84,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     public void run(RunRequest request, StreamObserver<GenerationEvent> observer) {
         var call = (ServerCallStreamObserver<GenerationEvent>) observer;
         boolean encodes = request.getRequest().hasBatch();
-        switch (encodes
+        switch (encodes || host.isExternal()
                 ? directory.verifyHead(request.getTicket())
                 : directory.admitHead(request.getTicket())) {
             case SessionDirectory.Invalid(Problem problem) -> reject(call, problem);
@@ -147,7 +147,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             start(request, prepared, sealed, standby, model.get(), events, call);
         } catch (RejectedRequestException e) {
             unregister.run();
-            reject(call, e.problem(), model.get().isExternal());
+            reject(call, e.problem(), host.isExternal());
         }
     }
 

@@ -55,6 +55,9 @@ public interface Completer {
     /** Whether the engine reads {@link CompletionRequest#tokens} rather than its text. */
     boolean takesTokens();
 
+    /** Whether the output is known to include control tokens. */
+    boolean returnsControlTokens();
+
     /** Returns the name, as callers write it, of a parameter that the engine cannot apply. */
     Optional<String> unsupported(CompletionRequest request);
 

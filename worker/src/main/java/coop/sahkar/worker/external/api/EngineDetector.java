@@ -33,7 +33,7 @@ final class EngineDetector {
         JsonNode listing = http.get(OpenAiEngine.MODELS);
         String owner = listing.at("/data/0/owned_by").asString("");
         if (owner.equals("llamacpp")) {
-            return new LlamaServerEngine(http);
+            return LlamaServerEngine.detect(http);
         }
         if (owner.equals("vllm")) {
             return new VllmEngine(http);

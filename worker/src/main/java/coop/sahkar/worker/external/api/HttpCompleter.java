@@ -26,6 +26,11 @@ record HttpCompleter(
     }
 
     @Override
+    public boolean returnsControlTokens() {
+        return support.features().contains(SamplingSupport.Feature.CONTROL_TOKENS);
+    }
+
+    @Override
     public Optional<String> unsupported(CompletionRequest request) {
         return support.unsupported(request);
     }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.nio.file.Path;
 import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.external.api.Completer.Chunk;
@@ -20,7 +21,7 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /** llama.cpp's server, with one model or as a router for several. */
-record LlamaServerEngine(EngineHttp http) implements ExternalEngine {
+record LlamaServerEngine(EngineHttp http, boolean hasAdapter) implements ExternalEngine {
     private static final SamplingSupport SUPPORT =
             new SamplingSupport(
                     EnumSet.complementOf(EnumSet.of(Parameter.TOP_A)),
@@ -32,6 +33,12 @@ record LlamaServerEngine(EngineHttp http) implements ExternalEngine {
 
     /** llama-server rejects an empty list of DRY breakers. */
     private static final List<String> NO_BREAKERS = List.of("\0");
+
+    /** Asks for adapters only once, since the server answers that between two batches. */
+    static LlamaServerEngine detect(EngineHttp http) throws EngineException, InterruptedException {
+        JsonNode adapters = http.find("/lora-adapters");
+        return new LlamaServerEngine(http, adapters.isArray() && !adapters.isEmpty());
+    }
 
     @Override
     public String product() {
@@ -56,14 +63,21 @@ record LlamaServerEngine(EngineHttp http) implements ExternalEngine {
                     routed
                             ? option(arguments, "--ctx-size")
                             : contextLength(props) + " " + slots(props) + " " + entry.path("meta");
+            // With an adapter, the file alone does not identify the weights.
+            boolean adapted =
+                    routed
+                            ? arguments.stream().anyMatch(argument -> argument.startsWith("--lora"))
+                            : hasAdapter;
+            Optional<Path> file = http.localFile(path).filter(_ -> !adapted);
+            long modified = file.map(found -> found.toFile().lastModified()).orElse(0L);
             models.add(
                     new EngineModel(
                             entry.path("id").asString(""),
-                            path + " " + settings,
+                            path + " " + modified + " " + settings,
                             path.isEmpty()
                                     ? option(arguments, "--hf-repo")
                                     : EngineHttp.fileName(path),
-                            http.localFile(path),
+                            file,
                             Map.of()));
         }
         return models;

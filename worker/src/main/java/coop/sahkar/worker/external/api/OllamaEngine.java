@@ -128,7 +128,7 @@ final class OllamaEngine implements ExternalEngine {
             parameters.add(Parameter.PENALTY_WINDOW);
             parameters.addAll(SamplerType.PENALTIES.switches());
         }
-        Set<Feature> features = EnumSet.of(Feature.SCHEMA);
+        Set<Feature> features = EnumSet.of(Feature.SCHEMA, Feature.CONTROL_TOKENS);
         if (plain.has("logprobs")) {
             features.add(Feature.LOGPROBS);
         }

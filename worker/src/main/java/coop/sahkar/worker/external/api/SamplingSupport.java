@@ -19,6 +19,7 @@ record SamplingSupport(
         Set<Parameter> parameters, Function<Parameter, String> names, Set<Feature> features) {
     /** What a request can need besides numeric parameters. */
     enum Feature {
+        CONTROL_TOKENS,
         SAMPLER_ORDER,
         LOGIT_BIAS,
         LOGPROBS,

@@ -21,7 +21,7 @@ import java.util.List;
  * alternatives that begin alike, and cannot be limited or interrupted. Every method here throws
  * {@link GrammarException} once the {@link GrammarParser}'s budget is spent.
  */
-final class TokenGrammar {
+public final class TokenGrammar {
 
     private static final String INDENTED_ROOT = "root-after-reasoning";
 
@@ -41,7 +41,7 @@ final class TokenGrammar {
     }
 
     /** Parses a grammar. */
-    static TokenGrammar of(String grammar, TokenTexts texts) {
+    public static TokenGrammar of(String grammar, TokenTexts texts) {
         return new TokenGrammar(grammar, Grammar.ROOT, texts);
     }
 
@@ -89,18 +89,26 @@ final class TokenGrammar {
                 targetCount > accepted.length ? Arrays.copyOf(accepted, 2 * targetCount) : accepted;
         while (count < targetCount) {
             int token = history[firstPosition + count];
-            if (!allows(token)) {
+            if (!accept(token)) {
                 return false;
             }
-            State next = parser.afterToken(state, token, texts.text(token));
-            // With ignore_eos, the history goes on after an end-of-generation token.
-            state = next == null || texts.endsGeneration(token) ? state : next;
             accepted[count++] = token;
-            parser.onAccepted(state);
             if (parser.steps() > lastStep) {
                 throw GrammarParser.tooCostly();
             }
         }
+        return true;
+    }
+
+    /** Advances the state over one token; false if the grammar does not allow it. */
+    public boolean accept(int token) {
+        if (!allows(token)) {
+            return false;
+        }
+        State next = parser.afterToken(state, token, texts.text(token));
+        // With ignore_eos, the history goes on after an end-of-generation token.
+        state = next == null || texts.endsGeneration(token) ? state : next;
+        parser.onAccepted(state);
         return true;
     }
 
