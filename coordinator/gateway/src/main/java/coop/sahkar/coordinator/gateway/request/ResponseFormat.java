@@ -91,17 +91,19 @@ public final class ResponseFormat {
         if (grammar.equals(SchemaGrammar.anyObject())) {
             return ANY_OBJECT;
         }
-        List<String> paths =
-                new ArrayList<>(
-                        List.of("/guided_json", "/structured_outputs/json", "/json_schema"));
+        JsonNode body = fields.object();
+        JsonNode format = body.path(FIELD);
+        List<JsonNode> schemas = new ArrayList<>();
+        schemas.add(body.path("guided_json"));
+        schemas.add(body.path("structured_outputs").path("json"));
+        schemas.add(body.path("json_schema"));
         if (!adjusted.contains(FIELD)) {
-            if (fields.object().at("/response_format/type").asString("").equals("json_schema")) {
-                paths.add("/response_format/json_schema/schema");
+            if (format.path("type").asString("").equals("json_schema")) {
+                schemas.add(format.path("json_schema").path("schema"));
             }
-            paths.add("/response_format/schema");
+            schemas.add(format.path("schema"));
         }
-        return paths.stream()
-                .map(fields.object()::at)
+        return schemas.stream()
                 .filter(schema -> !schema.isMissingNode() && !schema.isNull())
                 .findFirst()
                 .map(schema -> schema.isString() ? schema.asString() : Json.write(schema))
