@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import java.util.Optional;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
@@ -41,8 +42,12 @@ record PublishedModels(Supplier<ModelsClient> coordinators, TokenizerLoader toke
     }
 
     @Override
-    public Tokenizer tokenizer(String modelId) throws IOException, InterruptedException {
-        TokenizerLoader.Loaded loaded = call(() -> tokenizers.load(encoded(modelId)));
+    public Tokenizer tokenizer(String modelId, Optional<Path> file) throws IOException, InterruptedException {
+        Manifest manifest = call(() -> encoded(modelId));
+        Optional<TokenizerLoader.Loaded> local =
+                file.isEmpty() ? Optional.empty() : call(() -> tokenizers.loadFrom(manifest, file.get()));
+        TokenizerLoader.Loaded loaded =
+                local.isPresent() ? local.get() : call(() -> tokenizers.load(manifest));
         return new Tokenizer(loaded.vocabulary(), loaded.chatTemplate(), loaded::close);
     }
 

@@ -295,7 +295,6 @@ public final class WorkerNode implements AutoCloseable {
         this.host =
                 new ShardHost(hostOptions, ports, newFetcher(hostOptions, library), time, random);
         resources.add(host);
-        engine.ifPresent(resources::add);
         this.drain = new WorkerDrain(host, engine, links::isAttached, this::notice, time);
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
@@ -348,6 +347,7 @@ public final class WorkerNode implements AutoCloseable {
         host.start();
         links.start(options.coordinators());
         certificate.startRenewal(links::known);
+        engine.ifPresent(opened::add);
         engine.ifPresent(EngineHost::start);
     }
 

@@ -21,7 +21,6 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -95,7 +94,7 @@ final class EngineHead implements HeadHost.HeadModel {
     }
 
     @Override
-    public Predicate<GenerationStart> accept(
+    public HeadHost.Accepted accept(
             GenerateRequest request, PreparedRequest prepared, boolean standby)
             throws RejectedRequestException {
         if (standby) {
@@ -103,7 +102,7 @@ final class EngineHead implements HeadHost.HeadModel {
         }
         String schema = request.getGrammarSchema();
         Sampling sampling = EngineRequests.accept(request, prepared, model, product);
-        return start -> start(new Run(start, sampling, schema));
+        return new HeadHost.Accepted(start -> start(new Run(start, sampling, schema)), !sampling.grammar().equals(prepared.sampling().grammar()));
     }
 
     @Override

@@ -147,6 +147,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     public void leave() {
         leaving = true;
         attachments.forEach(one -> one.head.leave());
+        endProbe();
     }
 
     /** Waits until no generation runs; false on timeout. */
@@ -162,9 +163,13 @@ public final class EngineHost implements HeadHost, AutoCloseable {
                 one.withdraw(reason);
                 one.head.failAll(reason);
             }
-            if (probing) {
- poller.interrupt();
- }
+            endProbe();
+        }
+    }
+
+    private void endProbe() {
+        if (probing) {
+            poller.interrupt();
         }
     }
 
@@ -207,7 +212,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     }
 
     private static String failed(String reason) {
-        return "The engine has failed: %s. Check its log; the worker keeps trying."
+        return "The engine has failed: %s. The worker keeps trying."
                 .formatted(reason);
     }
 
@@ -318,7 +323,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
         try {
             Span span = new Span(0, pool.manifest(match.modelId()).blockCount());
             Completer completer = current.open(model);
-            PoolModels.Tokenizer tokenizer = pool.tokenizer(match.modelId());
+            PoolModels.Tokenizer tokenizer = pool.tokenizer(match.modelId(), model.file());
             unused = tokenizer;
             OpenModel open =
                     new OpenModel(
@@ -349,7 +354,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
             probing = true;
             return new EngineProbe(model, time).run();
         } catch (InterruptedException e) {
-            if (closed) {
+            if (leaving) {
                 throw e;
             }
             throw new EngineException(EngineException.Kind.UNAVAILABLE, "it generates nothing");
@@ -389,7 +394,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
 
     private void publish(String product, String problem, List<EngineStatus.Model> models) {
         EngineStatus next = new EngineStatus(product, problem, List.copyOf(models), 0, 0);
-        if (!next.equals(status)) {
+        if (!leaving && !next.equals(status)) {
             status = next;
             onChange.accept(status());
         }
@@ -399,6 +404,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     @Override
     public void close() {
         Optional.ofNullable(watchdog).ifPresent(task -> task.cancel(false));
+        leaving = true;
         closed = true;
         poller.interrupt();
         try {

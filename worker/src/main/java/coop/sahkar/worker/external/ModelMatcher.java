@@ -101,11 +101,20 @@ final class ModelMatcher {
             return "The pool has no model %s with as many layers; 'sahkar models' lists its models."
                     .formatted(choice.get());
         }
-        return ("The pool lacks this model. An operator adds it with 'sahkar publish --no-weights %s --name %s'. "
-                        + "If the pool has it under another name, add --engine-model '%s=NAME'.")
+        // Ollama's blobs have no names. For a name that it cannot find, publish suggests files.
+        String source =
+                model.origin().isEmpty() || model.origin().startsWith("sha256-")
+                        ? model.name()
+                        : model.file().map(Path::toString).orElse(model.origin());
+        return ("The pool lacks this model. An operator adds it with \"sahkar publish %s --no-weights --name %s\". "
+                        + "If the pool has it under another name, add --engine-model %s to this worker.")
                 .formatted(
-                        "GGUF",
+                        quote(source),
                         DefaultName.sanitize(ModelIdentity.baseName(model.name())),
-                        model.name());
+                        quote(model.name() + "=NAME"));
+    }
+
+    private static String quote(String word) {
+        return word.matches("[\\w./:=@+-]+") ? word : "'" + word.replace("'", "'\\''") + "'";
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.external;
 
+import java.util.Optional;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.Vocabulary;
@@ -20,5 +21,6 @@ public interface PoolModels {
     /** Whether a file has exactly the published weights, which may take reading all of it. */
     boolean isPublishedFile(String modelId, Path file) throws IOException, InterruptedException;
 
-    Tokenizer tokenizer(String modelId) throws IOException, InterruptedException;
+    /** Downloads the tokenizer, unless the engine's file has the published one. */
+    Tokenizer tokenizer(String modelId, Optional<Path> file) throws IOException, InterruptedException;
 }

@@ -25,6 +25,14 @@ public interface HeadHost {
         return false;
     }
 
+    /**
+     * A request that a head can serve.
+     *
+     * @param starter starts its generation, like {@link HeadModel#start}
+     * @param callsUnconstrained whether no grammar applies to its optional tool calls
+     */
+    record Accepted(Predicate<GenerationStart> starter, boolean callsUnconstrained) {}
+
     /** A running head stage of one model. */
     interface HeadModel {
         Vocabulary vocabulary();
@@ -52,14 +60,14 @@ public interface HeadHost {
         }
 
         /**
-         * Accepts a request, and returns what starts its generation, like {@link #start}.
+         * Accepts a request.
          *
          * @throws RejectedRequestException if the engine lacks what the request needs
          */
-        default Predicate<GenerationStart> accept(
+        default Accepted accept(
                 GenerateRequest request, PreparedRequest prepared, boolean standby)
                 throws RejectedRequestException {
-            return this::start;
+            return new Accepted(this::start, false);
         }
 
         /** Submits a generation to the engine; false if its mailbox is full. */

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.headservice;
 
-import java.util.function.Predicate;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.ReasoningPhase;
@@ -160,11 +159,11 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             GenerationEventStream events,
             ServerCallStreamObserver<GenerationEvent> call)
             throws RejectedRequestException {
-        Predicate<GenerationStart> starter = model.accept(request.getRequest(), prepared, standby);
+        HeadHost.Accepted accepted = model.accept(request.getRequest(), prepared, standby);
         SessionId session = sealed.ticket().session();
         int epoch = sealed.ticket().epoch();
         call.setOnReadyHandler(events::drain);
-        Started started = started(request, prepared, sealed.ticket(), model);
+        Started started = started(request, prepared, sealed.ticket(), model).setCallsUnconstrained(accepted.callsUnconstrained()).build();
         call.onNext(GenerationEvent.newBuilder().setStarted(started).build());
         var text =
                 new TextAssembler(
@@ -187,7 +186,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         prepared.drafter(),
                         images(prepared.images(), model),
                         standby);
-        if (!starter.test(generation)) {
+        if (!accepted.starter().test(generation)) {
             generation.discard();
             events.onFailed(overloaded(), workerId);
         } else if (call.isCancelled() && orphanMillis(request) == 0) {
@@ -299,7 +298,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                 : model.vocabulary()::piece;
     }
 
-    private static Started started(
+    private static Started.Builder started(
             RunRequest request, PreparedRequest prepared, Ticket ticket, HeadHost.HeadModel model) {
         ChatTemplate template = model.chatTemplate();
         Started.Builder started =
@@ -318,7 +317,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         PreparedRequest.reasoningTags(request.getRequest(), model)
                 .map(tags -> tags.toWire(prepared.prompt(), model.vocabulary()))
                 .ifPresent(started::setThoughts);
-        return started.build();
+        return started;
     }
 
     private static void reject(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import java.util.Optional;
 import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.model.manifest.GgufManifest;
@@ -98,7 +99,7 @@ final class EngineHostTest {
         }
 
         @Override
-        public Tokenizer tokenizer(String modelId) {
+        public Tokenizer tokenizer(String modelId, Optional<Path> file) {
             return new Tokenizer(VOCABULARY, TEMPLATE, () -> {});
         }
     }
@@ -220,7 +221,7 @@ final class EngineHostTest {
                         prepared.drafter(),
                         PromptImages.none(),
                         false);
-        assertThat(head.accept(run.getRequest(), prepared, false).test(start)).isTrue();
+        assertThat(head.accept(run.getRequest(), prepared, false).starter().test(start)).isTrue();
         return sink;
     }
 
@@ -399,7 +400,7 @@ final class EngineHostTest {
         engine.setModel("lab/tiny-1b-uncensored", "lab/tiny-1b-uncensored");
 
         EngineHost unmatched = host(engine, Map.of());
-        pollUntil(() -> problem(unmatched).contains("sahkar publish --no-weights"));
+        pollUntil(() -> problem(unmatched).contains("sahkar publish lab/tiny-1b-uncensored --no-weights --name tiny-1b-uncensored"));
         assertThat(unmatched.reports()).isEmpty();
 
         EngineHost chosen = host(engine, Map.of("lab/tiny-1b-uncensored", "tiny-1b"));

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
@@ -208,7 +209,7 @@ public final class TokenizerLoader {
         try {
             return loadVocabulary(keys.text(ARCHITECTURE_KEY, model.architecture()).build());
         } catch (StageException _) {
-            return loadVocabulary(keys.text(ARCHITECTURE_KEY, "llama").build());
+            return loadVocabulary(keys.text(ARCHITECTURE_KEY, Architecture.all().getFirst().id()).build());
         }
     }
 

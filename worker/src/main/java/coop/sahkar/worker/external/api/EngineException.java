@@ -1,6 +1,9 @@
 package coop.sahkar.worker.external.api;
 
-/** An external engine has failed. The message is for its donor, and holds no prompt and no key. */
+/**
+ * An external engine has failed. The message is a clause about the engine, such as "it is busy",
+ * and holds no prompt and no key.
+ */
 public final class EngineException extends Exception {
     private static final long serialVersionUID = 1L;
 

@@ -212,7 +212,7 @@ final class EngineHttp implements AutoCloseable {
             text = text.replace(address.key(), "***");
         }
         text = text.substring(0, Math.min(text.length(), MAX_QUOTED_CHARS));
-        return text.isEmpty() ? "" : " It reports: " + text.replaceAll("\\p{Cc}", " ");
+        return text.isEmpty() ? "" : ": \"" + text.replaceAll("\\p{Cc}", " ") + "\"";
     }
 
     private EngineException connectionError(ExecutionException failure) {
@@ -243,7 +243,7 @@ final class EngineHttp implements AutoCloseable {
     }
 
     EngineException error(Kind kind, String predicate) {
-        return new EngineException(kind, "The engine at " + address + " " + predicate + ".");
+        return new EngineException(kind, "it " + predicate);
     }
 
     @Override

@@ -132,6 +132,9 @@ public final class CompletionHeaders {
         if (started.getHistoryRewritten()) {
             adjusted.add(historyField);
         }
+        if (started.getCallsUnconstrained()) {
+            adjusted.add("tools");
+        }
         boolean requested = !budget.getParameter().isEmpty() && ReasoningBudgets.isLimited(budget);
         if (requested && !started.getReasoningBudgetApplied()) {
             adjusted.add(budget.getParameter());

@@ -54,7 +54,8 @@ final class HeadEvents {
                         .setReasoningBudgetApplied(reported.getReasoningBudgetApplied());
 
         if (request.getChat().getToolsCount() > 0) {
-            started.setCallSyntaxValue(reported.getCallSyntaxValue());
+            started.setCallSyntaxValue(reported.getCallSyntaxValue())
+                    .setCallsUnconstrained(reported.getCallsUnconstrained());
         }
         return reported.hasThoughts() ? started.setThoughts(reported.getThoughts()) : started;
     }

@@ -82,7 +82,7 @@ final class PendingPublisher implements AutoCloseable {
             }
         } catch (EngineException e) {
             output.accept(
-                    "The engine's models were not added. %s Once it runs, restart this command, or use 'sahkar publish MODEL'."
+                    "The engine's models were not added, because %s. Once it runs, restart this command, or use 'sahkar publish MODEL'."
                             .formatted(e.getMessage()));
         }
         takeQueued();
