@@ -110,6 +110,9 @@ public final class FeatureLevel {
     /** Adds the setting for how much idle-only work counts. */
     public static final int FLEX = 27;
 
+    /** Adds models without weights, which only external engines serve. */
+    public static final int ENGINE_MODELS = 28;
+
     /**
      * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
      * coordinator only takes part in Raft and in changes of membership. Only the replicated state
@@ -118,7 +121,7 @@ public final class FeatureLevel {
     public static final int BASELINE = DONORS;
 
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = FLEX;
+    public static final int SUPPORTED = ENGINE_MODELS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

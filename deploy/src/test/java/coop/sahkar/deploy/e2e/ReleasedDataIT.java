@@ -599,6 +599,18 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format19KeepsAModelWithoutWeights() throws IOException {
+        var _ = restore("19/backup");
+
+        withLog((address, log) -> {
+            assertThat(log.state().models().values())
+                    .singleElement()
+                    .matches(model -> !model.manifest().hasWeights());
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
     /** Format 3 predates the record and lockdowns. */
     @ParameterizedTest
     @CsvSource({"3/backup, false", "15/backup, true"})

@@ -42,6 +42,10 @@ public final class ManifestRules {
      * empty if they would accept it. All coordinators must judge a log entry the same way.
      */
     private static Optional<String> checkFeatureLevel(ModelManifest manifest, int level) {
+        if (!manifest.hasWeights() && level < FeatureLevel.ENGINE_MODELS) {
+            return Optional.of(
+                    "not every coordinator of the pool knows models without weights; give them this release first, and wait a moment");
+        }
         if (level >= FeatureLevel.WIDER_MANIFESTS) {
             return Optional.empty();
         }
