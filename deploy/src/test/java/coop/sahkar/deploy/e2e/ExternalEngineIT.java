@@ -83,10 +83,10 @@ class ExternalEngineIT {
             worker.awaitOutput("is served as " + MODEL);
             await().until(pool::ready);
 
-            InferenceRequest count = InferenceRequest.complete(MODEL, COUNT).with(Questions.greedy().maxTokens(TOKENS).build());
+            InferenceRequest count = InferenceRequest.prompt(MODEL, COUNT).with(Questions.greedy().maxTokens(TOKENS).build());
             String expected = pool.client().complete(count).text();
             assertThat(expected).startsWith(" 11, 12, 13,");
-            assertThatThrownBy(() -> pool.client().complete(InferenceRequest.complete(MODEL, COUNT.repeat(40))))
+            assertThatThrownBy(() -> pool.client().complete(InferenceRequest.prompt(MODEL, COUNT.repeat(40))))
                     .isInstanceOf(InferenceException.class)
                     .hasMessageContaining("512");
 

@@ -106,7 +106,7 @@ final class Questions {
         }
     }
 
-    private static GenerationOptions.Builder greedy() {
+    static GenerationOptions.Builder greedy() {
         return GenerationOptions.builder().temperature(0).timeout(TestDefaults.HANG);
     }
 }
