@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import java.util.stream.Stream;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -49,7 +50,9 @@ class ExternalEngineIT {
                     id,
                     isOllama()
                             ? List.of("serve")
-                            : Stream.concat(Stream.of(server.split(" ")), Stream.of(model.toString()))
+                            : Stream.concat(
+                                            Stream.of(server.split(" ")),
+                                            Stream.of(model.toString()))
                                     .toList());
         }
 
@@ -60,7 +63,8 @@ class ExternalEngineIT {
                         Files.writeString(
                                 scratch.resolve("Modelfile"),
                                 "FROM %s\nPARAMETER num_thread 1\n".formatted(model));
-                try (Node create = run("create", List.of("create", "mine", "-f", file.toString()))) {
+                try (Node create =
+                        run("create", List.of("create", "mine", "-f", file.toString()))) {
                     await().until(() -> !create.alive());
                     assertThat(create.exitCode()).as(create.output()).isZero();
                 }
@@ -71,22 +75,34 @@ class ExternalEngineIT {
     @ParameterizedTest
     @CsvSource({"llama-server, llama-server", "ollama, Ollama"})
     void aResponseSurvivesAKilledEngine(String program, String product) throws Exception {
-        Path programs = ConfiguredPath.orSkip("sahkar.test.engines", "a folder with llama-server and ollama", "real engines");
-        Path model = ConfiguredPath.orSkip("sahkar.test.model", "SmolLM2's GGUF file", "real engines");
-        Engine engine = new Engine(programs.resolve(program), model, FreePort.pick("127.0.0.1"), scratch);
+        Path programs =
+                ConfiguredPath.orSkip(
+                        "sahkar.test.engines",
+                        "a folder with llama-server and ollama",
+                        "real engines");
+        Path model =
+                ConfiguredPath.orSkip("sahkar.test.model", "SmolLM2's GGUF file", "real engines");
+        Engine engine =
+                new Engine(programs.resolve(program), model, FreePort.pick("127.0.0.1"), scratch);
         try (TestPool pool = TestPool.withEmbeddedCoordinator(scratch).withDonorCopy();
                 Node first = engine.start("engine")) {
             engine.addModel(first);
-            Node worker = pool.startWorker("donor", "--engine", "localhost:" + engine.port(), "--relay", "always");
+            Node worker =
+                    pool.startWorker(
+                            "donor", "--engine", "localhost:" + engine.port(), "--relay", "always");
             worker.awaitOutput("--no-weights");
             pool.run("publish", model.toString(), "--no-weights", "--name", MODEL);
             worker.awaitOutput("is served as " + MODEL);
             await().until(pool::ready);
 
-            InferenceRequest count = InferenceRequest.prompt(MODEL, COUNT).with(Questions.greedy().maxTokens(TOKENS).build());
+            InferenceRequest count =
+                    InferenceRequest.prompt(MODEL, COUNT)
+                            .with(Questions.greedy().maxTokens(TOKENS).build());
             String expected = pool.client().complete(count).text();
             assertThat(expected).startsWith(" 11, 12, 13,");
-            assertThatThrownBy(() -> pool.client().complete(InferenceRequest.prompt(MODEL, COUNT.repeat(40))))
+            assertThatThrownBy(() ->
+                            pool.client()
+                                    .complete(InferenceRequest.prompt(MODEL, COUNT.repeat(40))))
                     .isInstanceOf(InferenceException.class)
                     .hasMessageContaining("512");
 

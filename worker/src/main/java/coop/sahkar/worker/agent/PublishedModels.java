@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent;
 
-import java.util.Optional;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
@@ -12,6 +11,7 @@ import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Supplier;
 
 /** Gets the pool's models for an external engine from the coordinators. */
@@ -42,10 +42,13 @@ record PublishedModels(Supplier<ModelsClient> coordinators, TokenizerLoader toke
     }
 
     @Override
-    public Tokenizer tokenizer(String modelId, Optional<Path> file) throws IOException, InterruptedException {
+    public Tokenizer tokenizer(String modelId, Optional<Path> file)
+            throws IOException, InterruptedException {
         Manifest manifest = call(() -> encoded(modelId));
         Optional<TokenizerLoader.Loaded> local =
-                file.isEmpty() ? Optional.empty() : call(() -> tokenizers.loadFrom(manifest, file.get()));
+                file.isEmpty()
+                        ? Optional.empty()
+                        : call(() -> tokenizers.loadFrom(manifest, file.get()));
         TokenizerLoader.Loaded loaded =
                 local.isPresent() ? local.get() : call(() -> tokenizers.load(manifest));
         return new Tokenizer(loaded.vocabulary(), loaded.chatTemplate(), loaded::close);

@@ -1,7 +1,5 @@
 package coop.sahkar.worker.agent;
 
-import coop.sahkar.worker.external.EngineHost;
-import java.util.Optional;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -9,7 +7,9 @@ import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.engine.session.StageStats;
+import coop.sahkar.worker.external.EngineHost;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -73,7 +73,12 @@ public final class WorkerDrain {
      * @param attached whether any coordinator is connected
      * @param notice what a coordinator last reported about the pool
      */
-    WorkerDrain(ShardHost host, Optional<EngineHost> engine, BooleanSupplier attached, Supplier<PoolNotice> notice, Time time) {
+    WorkerDrain(
+            ShardHost host,
+            Optional<EngineHost> engine,
+            BooleanSupplier attached,
+            Supplier<PoolNotice> notice,
+            Time time) {
         this.notice = notice;
         this.host = host;
         this.engine = engine;
@@ -154,10 +159,11 @@ public final class WorkerDrain {
     }
 
     private int movingSessions() {
-        return engine.map(EngineHost::sessions).orElse(0) + host.shards().stream()
-                .filter(shard -> shard.phase() == ShardPhase.DRAINING)
-                .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
-                .sum();
+        return engine.map(EngineHost::sessions).orElse(0)
+                + host.shards().stream()
+                        .filter(shard -> shard.phase() == ShardPhase.DRAINING)
+                        .mapToInt(shard -> shard.stats() == null ? 0 : shard.stats().sessions())
+                        .sum();
     }
 
     /**

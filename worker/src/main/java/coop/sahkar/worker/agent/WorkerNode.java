@@ -1,10 +1,5 @@
 package coop.sahkar.worker.agent;
 
-import coop.sahkar.worker.external.EngineHost;
-import coop.sahkar.worker.external.EngineOptions;
-import coop.sahkar.worker.external.EngineStatus;
-import coop.sahkar.worker.headservice.HeadHost;
-import coop.sahkar.worker.agent.host.TokenizerLoader;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.Backoff;
 import coop.sahkar.base.Release;
@@ -75,9 +70,14 @@ import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.host.SharedManifests;
 import coop.sahkar.worker.agent.host.SpeedProbe;
+import coop.sahkar.worker.agent.host.TokenizerLoader;
 import coop.sahkar.worker.agent.host.WorkerCache;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.external.EngineHost;
+import coop.sahkar.worker.external.EngineOptions;
+import coop.sahkar.worker.external.EngineStatus;
+import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.headservice.HeadService;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaProjector;

@@ -1,14 +1,14 @@
 package coop.sahkar.worker.external;
 
-import coop.sahkar.worker.external.api.CompletionRequest;
-import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.external.api.Completer;
+import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.external.api.EngineException;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.llama.sampling.ReasoningTracker;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.Arrays;
@@ -106,7 +106,10 @@ final class EngineGeneration {
                         .build();
         CompletionRequest request =
                 model.request(
-                        Arrays.copyOf(tokens, sent), maxLength - sent, applied, awaited ? "" : schema);
+                        Arrays.copyOf(tokens, sent),
+                        maxLength - sent,
+                        applied,
+                        awaited ? "" : schema);
         try (EngineTokens reply = model.complete(request)) {
             while (!head.isDone()) {
                 Optional<EngineTokens.Token> next = reply.next();

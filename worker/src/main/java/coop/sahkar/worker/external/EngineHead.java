@@ -1,10 +1,10 @@
 package coop.sahkar.worker.external;
 
-import coop.sahkar.proto.grammar.GrammarException;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.grammar.GrammarException;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ShardReport;
@@ -102,7 +102,9 @@ final class EngineHead implements HeadHost.HeadModel {
         }
         String schema = request.getGrammarSchema();
         Sampling sampling = EngineRequests.accept(request, prepared, model, product);
-        return new HeadHost.Accepted(start -> start(new Run(start, sampling, schema)), !sampling.grammar().equals(prepared.sampling().grammar()));
+        return new HeadHost.Accepted(
+                start -> start(new Run(start, sampling, schema)),
+                !sampling.grammar().equals(prepared.sampling().grammar()));
     }
 
     @Override

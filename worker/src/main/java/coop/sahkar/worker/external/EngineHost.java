@@ -59,7 +59,8 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     private final Consumer<EngineStatus> onChange;
     private final Time time;
     private final EngineActivity activity;
-    private final Thread poller = Thread.ofPlatform().name("engine-host").daemon().unstarted(this::run);
+    private final Thread poller =
+            Thread.ofPlatform().name("engine-host").daemon().unstarted(this::run);
 
     /** With the withdrawn ones whose generations still run. */
     private final List<Attachment> attachments = new CopyOnWriteArrayList<>();
@@ -212,8 +213,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     }
 
     private static String failed(String reason) {
-        return "The engine has failed: %s. The worker keeps trying."
-                .formatted(reason);
+        return "The engine has failed: %s. The worker keeps trying.".formatted(reason);
     }
 
     private void poll() throws InterruptedException {

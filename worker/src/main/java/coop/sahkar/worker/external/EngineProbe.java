@@ -1,17 +1,14 @@
 package coop.sahkar.worker.external;
 
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.external.api.Completer;
 import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.external.api.EngineException;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.stage.Sampling;
-import coop.sahkar.worker.stage.Vocabulary;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;

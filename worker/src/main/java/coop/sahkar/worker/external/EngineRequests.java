@@ -1,13 +1,13 @@
 package coop.sahkar.worker.external;
 
-import coop.sahkar.proto.v1.GenerateRequest;
-import coop.sahkar.worker.prompt.ChatDetokenizers;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.headservice.PreparedRequest;
 import coop.sahkar.worker.llama.sampling.ReasoningTracker;
+import coop.sahkar.worker.prompt.ChatDetokenizers;
 import coop.sahkar.worker.prompt.RejectedRequestException;
 import coop.sahkar.worker.stage.Sampling;
 import java.util.Optional;
@@ -23,7 +23,8 @@ final class EngineRequests {
      *
      * @throws RejectedRequestException with the name of what the engine lacks
      */
-    static Sampling accept(GenerateRequest asked, PreparedRequest request, OpenModel model, String product)
+    static Sampling accept(
+            GenerateRequest asked, PreparedRequest request, OpenModel model, String product)
             throws RejectedRequestException {
         Sampling sampling = request.sampling();
         int[] tokens =
@@ -33,16 +34,17 @@ final class EngineRequests {
             throw new RejectedRequestException(
                     Problem.inField("prompt", "The prompt has a token that the model lacks."));
         }
-        CompletionRequest completion = model.request(tokens, request.maxTokens(), sampling, asked.getGrammarSchema());
+        CompletionRequest completion =
+                model.request(tokens, request.maxTokens(), sampling, asked.getGrammarSchema());
         if (!model.completer().takesTokens()
                 && !model.codec().keepsMarkers(tokens, completion.text())) {
-            throw rejected(
-                    "messages", product, "would read text in the prompt as a control token");
+            throw rejected("messages", product, "would read text in the prompt as a control token");
         }
         boolean hasTools = asked.getChat().getToolsCount() > 0;
         if (asked.hasChat()
                 && !model.completer().returnsControlTokens()
-                && ChatDetokenizers.readsControlTokens(model.template(), model.vocabulary(), hasTools)) {
+                && ChatDetokenizers.readsControlTokens(
+                        model.template(), model.vocabulary(), hasTools)) {
             throw rejected(
                     hasTools ? "tools" : "messages",
                     product,
@@ -54,12 +56,15 @@ final class EngineRequests {
         if (CallSyntax.allowsText(sampling.grammar())
                 && model.completer().unsupported(completion).isPresent()) {
             sampling = sampling.toBuilder().grammar("").build();
-            completion = new CompletionRequest(tokens, completion.text(), request.maxTokens(), sampling, "");
+            completion =
+                    new CompletionRequest(
+                            tokens, completion.text(), request.maxTokens(), sampling, "");
         }
         Optional<String> lacking = lackedByAll(sampling);
         lacking = lacking.isPresent() ? lacking : model.completer().unsupported(completion);
         if (lacking.isPresent()) {
-            String field = hasTools && lacking.get().equals("grammar") ? "tool_choice" : lacking.get();
+            String field =
+                    hasTools && lacking.get().equals("grammar") ? "tool_choice" : lacking.get();
             throw rejected(field, product, "does not support this " + field);
         }
         return sampling;
@@ -74,7 +79,8 @@ final class EngineRequests {
      * Follows the reasoning, if the worker must end it or start the grammar after it. A grammar
      * that covers the whole output allows no reasoning.
      */
-    static Optional<ReasoningTracker> tracker(Sampling sampling, int promptTokens, OpenModel model) {
+    static Optional<ReasoningTracker> tracker(
+            Sampling sampling, int promptTokens, OpenModel model) {
         return limit(sampling)
                 .map(limit ->
                         new ReasoningTracker(

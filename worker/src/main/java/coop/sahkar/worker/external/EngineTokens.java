@@ -2,12 +2,11 @@ package coop.sahkar.worker.external;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import coop.sahkar.worker.llama.sampling.TokenGrammar;
-import coop.sahkar.worker.llama.sampling.TokenTexts;
-import org.jspecify.annotations.Nullable;
 import coop.sahkar.worker.external.api.Completer;
 import coop.sahkar.worker.external.api.CompletionRequest;
 import coop.sahkar.worker.external.api.EngineException;
+import coop.sahkar.worker.llama.sampling.TokenGrammar;
+import coop.sahkar.worker.llama.sampling.TokenTexts;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenLogprob;
 import coop.sahkar.worker.stage.Vocabulary;
@@ -16,6 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import org.jspecify.annotations.Nullable;
 
 /** An engine's completion as tokens of the pool's vocabulary. Owned by one thread. */
 final class EngineTokens implements AutoCloseable {

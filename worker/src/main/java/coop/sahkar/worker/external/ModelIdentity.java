@@ -24,7 +24,11 @@ import java.util.stream.Stream;
 record ModelIdentity(Set<String> names, String shape) {
     /** The parts of a name by GGUF's naming convention. */
     private static final List<String> NAME_KEYS =
-            List.of("general.basename", "general.size_label", "general.finetune", "general.version");
+            List.of(
+                    "general.basename",
+                    "general.size_label",
+                    "general.finetune",
+                    "general.version");
 
     /** A name without a number, such as "model" or "main", says nothing about the weights. */
     private static final String SPECIFIC_NAME = ".*[0-9].*";

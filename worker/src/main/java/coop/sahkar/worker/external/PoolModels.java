@@ -1,12 +1,12 @@
 package coop.sahkar.worker.external;
 
-import java.util.Optional;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 
 /** The pool's models, as far as an engine's worker needs them. Calls block. */
 public interface PoolModels {
@@ -22,5 +22,6 @@ public interface PoolModels {
     boolean isPublishedFile(String modelId, Path file) throws IOException, InterruptedException;
 
     /** Downloads the tokenizer, unless the engine's file has the published one. */
-    Tokenizer tokenizer(String modelId, Optional<Path> file) throws IOException, InterruptedException;
+    Tokenizer tokenizer(String modelId, Optional<Path> file)
+            throws IOException, InterruptedException;
 }

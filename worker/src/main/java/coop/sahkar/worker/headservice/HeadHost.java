@@ -1,16 +1,16 @@
 package coop.sahkar.worker.headservice;
 
-import coop.sahkar.proto.v1.GenerateRequest;
-import coop.sahkar.worker.prompt.RejectedRequestException;
-import java.util.function.Predicate;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.prompt.RejectedRequestException;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.Optional;
+import java.util.function.Predicate;
 
 /** Gives the head service access to this worker's loaded head shards. Thread-safe. */
 public interface HeadHost {
@@ -64,8 +64,7 @@ public interface HeadHost {
          *
          * @throws RejectedRequestException if the engine lacks what the request needs
          */
-        default Accepted accept(
-                GenerateRequest request, PreparedRequest prepared, boolean standby)
+        default Accepted accept(GenerateRequest request, PreparedRequest prepared, boolean standby)
                 throws RejectedRequestException {
             return new Accepted(this::start, false);
         }

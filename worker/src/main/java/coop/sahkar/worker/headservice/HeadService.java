@@ -163,7 +163,10 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         SessionId session = sealed.ticket().session();
         int epoch = sealed.ticket().epoch();
         call.setOnReadyHandler(events::drain);
-        Started started = started(request, prepared, sealed.ticket(), model).setCallsUnconstrained(accepted.callsUnconstrained()).build();
+        Started started =
+                started(request, prepared, sealed.ticket(), model)
+                        .setCallsUnconstrained(accepted.callsUnconstrained())
+                        .build();
         call.onNext(GenerationEvent.newBuilder().setStarted(started).build());
         var text =
                 new TextAssembler(

@@ -2,10 +2,10 @@ package coop.sahkar.worker.prompt;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.util.ArrayList;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.worker.stage.Markers;
 import coop.sahkar.worker.stage.Vocabulary;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -31,8 +31,10 @@ public final class ChatDetokenizers {
     public static Detokenizer of(
             ChatTemplate template, Vocabulary vocabulary, List<Tool> tools, int[] prompt) {
         ReasoningTags tags = ReasoningTags.of(template, vocabulary).orElse(null);
-        List<ToolCallFormat> formats = tools.isEmpty() ? List.of() : formats(template, vocabulary.markers());
-        Detokenizer detokenizer = withVisibleMarkers(visibleText(template, vocabulary, !tools.isEmpty()), vocabulary);
+        List<ToolCallFormat> formats =
+                tools.isEmpty() ? List.of() : formats(template, vocabulary.markers());
+        Detokenizer detokenizer =
+                withVisibleMarkers(visibleText(template, vocabulary, !tools.isEmpty()), vocabulary);
         if (tags != null && tags.usesChannels()) {
             detokenizer = new HarmonyTranslator(detokenizer, vocabulary.markers(), tools);
         } else if (tags != null && tags.equals(ReasoningTags.GEMMA)) {
@@ -54,18 +56,24 @@ public final class ChatDetokenizers {
         List<Markers.SpecialToken> visible = new ArrayList<>();
         vocabulary
                 .markers()
-                .find(visibleText(template, vocabulary, hasTools), (marker, _) -> visible.add(marker));
+                .find(
+                        visibleText(template, vocabulary, hasTools),
+                        (marker, _) -> visible.add(marker));
         return visible.stream().anyMatch(Markers.SpecialToken::control)
-                || ReasoningTags.of(template, vocabulary).filter(ReasoningTags::usesChannels).isPresent();
+                || ReasoningTags.of(template, vocabulary)
+                        .filter(ReasoningTags::usesChannels)
+                        .isPresent();
     }
 
     /** Text that has every marker which a parser needs. */
-    private static String visibleText(ChatTemplate template, Vocabulary vocabulary, boolean hasTools) {
+    private static String visibleText(
+            ChatTemplate template, Vocabulary vocabulary, boolean hasTools) {
         ReasoningTags tags = ReasoningTags.of(template, vocabulary).orElse(null);
         StringBuilder visible = new StringBuilder(tags == null ? "" : tags.begin() + tags.end());
         if (hasTools) {
             ToolSupport use = template.toolUse();
-            formats(template, vocabulary.markers()).forEach(format -> format.markers.forEach(visible::append));
+            formats(template, vocabulary.markers())
+                    .forEach(format -> format.markers.forEach(visible::append));
             visible.append(use == null ? "" : use.example());
             visible.append(
                     template.callSyntax() == CallSyntax.LISTED

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
-import java.util.Optional;
+import com.google.common.primitives.Bytes;
 import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.model.manifest.GgufManifest;
@@ -16,13 +16,13 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
-import coop.sahkar.testing.ManualTime;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.external.api.MockEngine;
 import coop.sahkar.worker.external.api.MockEngine.Fault;
@@ -37,8 +37,6 @@ import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.RejectedRequestException;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.Vocabulary;
-import com.google.common.primitives.Bytes;
-import java.util.regex.Pattern;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.KeyPairGenerator;
@@ -48,9 +46,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -65,7 +65,8 @@ final class EngineHostTest {
     private static final String PUBLISHED_FILE = "/models/published.gguf";
     private static final Span SPAN = new Span(0, 2);
     private static final Vocabulary VOCABULARY =
-            TestVocabularies.bytePairs(List.of("<s>", "</s>", "<|end|>"), List.of("<think>", "</think>"));
+            TestVocabularies.bytePairs(
+                    List.of("<s>", "</s>", "<|end|>"), List.of("<think>", "</think>"));
     private static final ChatTemplate TEMPLATE =
             ChatTemplate.of(
                     "{# <think></think> #}{% for m in messages %}{{ m.content }}<|end|>{% endfor %}>",
@@ -89,8 +90,20 @@ final class EngineHostTest {
             Metadata metadata = new MetadataBuilder().text("general.name", "Tiny 1B").build();
             KeyValueSection section = new KeyValueSection(0, 0, "", 0);
             return new GgufManifest(
-                    "tiny-1b", "1".repeat(64), "llama", 2, 8, 261, 4096, "Q8_0", 1, 3, metadata,
-                    section, List.of(), 0);
+                    "tiny-1b",
+                    "1".repeat(64),
+                    "llama",
+                    2,
+                    8,
+                    261,
+                    4096,
+                    "Q8_0",
+                    1,
+                    3,
+                    metadata,
+                    section,
+                    List.of(),
+                    0);
         }
 
         @Override
@@ -202,7 +215,10 @@ final class EngineHostTest {
         SessionId session = new SessionId(1, sessions.incrementAndGet());
         Ticket ticket = new Ticket(session, 1, MODEL, 2, route, "", 4096, Long.MAX_VALUE, 1);
         RunRequest run =
-                RunRequest.newBuilder().setRequest(request).addAllCommitted(tokens(committed)).build();
+                RunRequest.newBuilder()
+                        .setRequest(request)
+                        .addAllCommitted(tokens(committed))
+                        .build();
         PreparedRequest prepared = PreparedRequest.of(run, ticket, head, LocalDateTime.MIN);
         RecordingSink sink = new RecordingSink();
         var key = KeyPairGenerator.getInstance("Ed25519").generateKeyPair().getPrivate();
@@ -214,7 +230,8 @@ final class EngineHostTest {
                         prepared.committed(),
                         prepared.committed().length,
                         prepared.maxTokens(),
-                        new TextAssembler(VOCABULARY, prepared.stops(), committed.getBytes(UTF_8).length),
+                        new TextAssembler(
+                                VOCABULARY, prepared.stops(), committed.getBytes(UTF_8).length),
                         sink,
                         1,
                         0,
@@ -271,7 +288,8 @@ final class EngineHostTest {
         output = "<think>abcdef</think>text";
         assertThat(run(host, digits, "").text).hasToString("<think>abcdef</think>42");
         assertThat(run(host, digits, "<think>abc").text).hasToString("def</think>42");
-        assertThat(refusal(host, digits, "<think>abc</think>4").field()).isEqualTo("response_format");
+        assertThat(refusal(host, digits, "<think>abc</think>4").field())
+                .isEqualTo("response_format");
         assertThat(run(host, chat("Hi").setReasoningBudget(budget), "").text)
                 .hasToString("<think>abc</think>Done.");
     }
@@ -283,7 +301,8 @@ final class EngineHostTest {
         RecordingSink sink = run(host, chat(s -> s.setGrammar("root ::= \"Help\"\n")), "");
 
         assertThat(sink.text).hasToString("Hel");
-        assertThat(Objects.requireNonNull(sink.problem).message()).contains("breaks the requested grammar");
+        assertThat(Objects.requireNonNull(sink.problem).message())
+                .contains("breaks the requested grammar");
     }
 
     @Test
@@ -292,9 +311,11 @@ final class EngineHostTest {
         engine.setContextLength(200);
         EngineHost host = attached(engine);
 
-        assertThat(refusal(host, chat(s -> s.putLogitBias(1, 5)), "").field()).isEqualTo("logit_bias");
+        assertThat(refusal(host, chat(s -> s.putLogitBias(1, 5)), "").field())
+                .isEqualTo("logit_bias");
         assertThat(refusal(host, chat(s -> s.setGrammar(DIGITS)), "").field()).isEqualTo("grammar");
-        assertThat(refusal(host, chat(s -> s.setEmbedding(true)), "").field()).isEqualTo("embeddings");
+        assertThat(refusal(host, chat(s -> s.setEmbedding(true)), "").field())
+                .isEqualTo("embeddings");
         assertThat(refusal(host, chat("a<|end|>b"), "").message()).contains("control token");
         assertThat(refusal(host, chat("a".repeat(200)), "").kind())
                 .isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
@@ -309,7 +330,8 @@ final class EngineHostTest {
 
         engine.setFault(fault, 2);
         RecordingSink sink = start(host, chat("my secret"), "");
-        await().until(() -> host.status().tokens() >= before + tokens("my secret<|end|>>He").size());
+        await().until(() ->
+                host.status().tokens() >= before + tokens("my secret<|end|>>He").size());
         pollUntil(() -> sink.hasEnded() && problem(host).contains("The engine has failed"));
 
         assertThat(sink.text).hasToString("He");
@@ -400,7 +422,10 @@ final class EngineHostTest {
         engine.setModel("lab/tiny-1b-uncensored", "lab/tiny-1b-uncensored");
 
         EngineHost unmatched = host(engine, Map.of());
-        pollUntil(() -> problem(unmatched).contains("sahkar publish lab/tiny-1b-uncensored --no-weights --name tiny-1b-uncensored"));
+        pollUntil(() ->
+                problem(unmatched)
+                        .contains(
+                                "sahkar publish lab/tiny-1b-uncensored --no-weights --name tiny-1b-uncensored"));
         assertThat(unmatched.reports()).isEmpty();
 
         EngineHost chosen = host(engine, Map.of("lab/tiny-1b-uncensored", "tiny-1b"));

@@ -15,7 +15,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 final class TextCodecTest {
     private static final List<String> CONTROL = List.of("<s>", "</s>", "[INST]");
-    private static final List<String> PARTS = List.of("a", " ", "  b", "\n", "[INST]", "न", "😀", "[");
+    private static final List<String> PARTS =
+            List.of("a", " ", "  b", "\n", "[INST]", "न", "😀", "[");
 
     static Stream<Vocabulary> vocabularies() {
         return Stream.of(
@@ -30,7 +31,9 @@ final class TextCodecTest {
         Random random = new Random(1);
         for (int round = 0; round < 200; round++) {
             String text =
-                    random.ints(8, 0, PARTS.size()).mapToObj(PARTS::get).collect(Collectors.joining());
+                    random.ints(8, 0, PARTS.size())
+                            .mapToObj(PARTS::get)
+                            .collect(Collectors.joining());
             int[] prompt = vocabulary.tokenize(text, true, true);
 
             assertThat(codec.text(prompt)).isEqualTo(text);

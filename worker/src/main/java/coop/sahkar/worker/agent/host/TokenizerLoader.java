@@ -209,7 +209,8 @@ public final class TokenizerLoader {
         try {
             return loadVocabulary(keys.text(ARCHITECTURE_KEY, model.architecture()).build());
         } catch (StageException _) {
-            return loadVocabulary(keys.text(ARCHITECTURE_KEY, Architecture.all().getFirst().id()).build());
+            return loadVocabulary(
+                    keys.text(ARCHITECTURE_KEY, Architecture.all().getFirst().id()).build());
         }
     }
 

@@ -2,7 +2,6 @@ package coop.sahkar.worker.external.api;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.nio.file.Path;
 import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.external.api.Completer.Chunk;
@@ -10,6 +9,7 @@ import coop.sahkar.worker.external.api.Completer.End;
 import coop.sahkar.worker.external.api.SamplingSupport.Feature;
 import coop.sahkar.worker.stage.Sampling;
 import java.net.URLEncoder;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
