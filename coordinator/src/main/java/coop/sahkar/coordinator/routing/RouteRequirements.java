@@ -103,7 +103,6 @@ record RouteRequirements(
             List<StageOffer> offers,
             int maxPositions,
             Function<List<StageOffer>, Optional<R>> search) {
-
         int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
         return search.apply(
                 offers.stream()

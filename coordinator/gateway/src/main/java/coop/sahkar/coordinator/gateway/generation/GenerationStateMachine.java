@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -329,7 +330,6 @@ public final class GenerationStateMachine {
 
     private final GatewayTimeouts timeouts;
     private final GenerateRequest request;
-
     private final int contextLength;
     private final HeadMonitor headMonitor = new HeadMonitor();
 
@@ -397,7 +397,6 @@ public final class GenerationStateMachine {
             long nowMillis) {
         this.timeouts = timeouts;
         this.request = request;
-
         this.positions = positions;
         this.contextLength = contextLength;
         this.mayGrow = request.getMaxTokens() == 0;
@@ -557,12 +556,14 @@ public final class GenerationStateMachine {
                         reason));
     }
 
-    /** The next route is not bound by the context of this one's engine. */
     private Ticket ticketToReplace() {
-        Ticket ticket = currentTicket();
-        return routePositions > ticket.maxPositions()
-                ? ticket.withMaxPositions(routePositions)
-                : ticket;
+        return currentTicket().withMaxPositions(positionsAfter(currentTicket()));
+    }
+
+    /** The positions of the next route. An engine's ticket has its context, whatever was asked. */
+    private int positionsAfter(Ticket last) {
+        int needed = Math.min(last.maxPositions(), sessionTokens() + 2 * TICKET_MARGIN);
+        return engine.isPresent() ? Math.max(routePositions, needed) : last.maxPositions();
     }
 
     private EngineCriteria engineCriteria() {
@@ -639,15 +640,16 @@ public final class GenerationStateMachine {
                 : query.withNeeds(last.required())
                         .withPositions(
                                 Math.min(sessionTokens() + 1, last.maxPositions()),
-                                Math.max(routePositions, last.maxPositions()));
+                                positionsAfter(last));
     }
 
     /**
      * Gives way at the end of a time slice. A slice decodes for at least as long as its prefill
-     * took, since that may have to be repeated.
+     * took, since that may have to be repeated. An engine could not resume within a grammar.
      */
     private void onOthersWaiting() {
         if (state == State.STREAMING
+                && !(engine.isPresent() && ReasoningPhase.hasStrictGrammar(request))
                 && sliceTokens >= GatewayLimits.TIME_SLICE_TOKENS
                 && nowMillis - sliceFirstTokenMillis >= sliceFirstTokenMillis - sliceStartMillis) {
             sliceTokens = 0;
