@@ -8,7 +8,8 @@ import coop.sahkar.proto.SealedTicket;
  *
  * @param ticket the signed authorization to use it, which lists its stages
  * @param engine the external engine that is its only stage, if any
- * @param positions the session's maximum length; that engine's ticket has its whole context instead, since a renewal would restart it
+ * @param positions the session's maximum length; that engine's ticket has its whole context
+ *     instead, since a renewal would restart it
  */
 public record SignedRoute(SealedTicket ticket, ShardStatus.Engine engine, int positions) {
     /** Creates a route of shards. */

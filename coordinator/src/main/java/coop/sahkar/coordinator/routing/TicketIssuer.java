@@ -60,7 +60,10 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
                 stages,
                 session.account(),
                 needs.engine(route.getFirst().workerId())
-                        .map(engine -> Math.min(engine.kvCells(), needs.state().contextLength(needs.model())))
+                        .map(engine ->
+                                Math.min(
+                                        engine.kvCells(),
+                                        needs.state().contextLength(needs.model())))
                         .orElse(session.maxPositions()),
                 unixMillis.getAsLong() + needs.state().policy().ticketLifetimeMillis(),
                 needs.state().placement().generation(),

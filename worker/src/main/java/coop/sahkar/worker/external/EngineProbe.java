@@ -42,7 +42,7 @@ final class EngineProbe {
         if (again.tokens.isEmpty() || !again.tokens.getFirst().equals(first.tokens.getFirst())) {
             throw garbage("its output at temperature 0 is random");
         }
-        return (int) Math.clamp(again.tokenMicros, 1, Integer.MAX_VALUE);
+        return Math.clamp(again.tokenMicros, 1, Integer.MAX_VALUE);
     }
 
     private int[] chatPrompt() {

@@ -33,9 +33,13 @@ record ModelIdentity(Set<String> names, String shape) {
     /** A name without a number, such as "model" or "main", says nothing about the weights. */
     private static final String SPECIFIC_NAME = ".*[0-9].*";
 
+    /**
+     * A {@code general.name} without a size, such as "LLaMA v2", is often a converter's default.
+     */
+    private static final String SIZED_NAME = "(?is).*[0-9][bm]\\b.*";
+
     static ModelIdentity of(GgufManifest model) {
-        UnaryOperator<String> metadata = texts(model.metadata());
-        return of(metadata, model.name(), metadata.apply("general.name"));
+        return of(texts(model.metadata()), model.name());
     }
 
     /** Prefers the header of the engine's file to the little that most engines show of it. */
@@ -62,10 +66,13 @@ record ModelIdentity(Set<String> names, String shape) {
                 metadata.apply(NAME_KEYS.getFirst()).isEmpty()
                         ? ""
                         : NAME_KEYS.stream().map(metadata).collect(Collectors.joining("-"));
+        String title = metadata.apply("general.name");
         String architecture = metadata.apply("general.architecture");
         String layers = metadata.apply(architecture + ".block_count");
         return new ModelIdentity(
-                Stream.concat(Stream.of(names), Stream.of(conventional))
+                Stream.concat(
+                                Stream.of(names),
+                                Stream.of(conventional, title.matches(SIZED_NAME) ? title : ""))
                         .map(ModelIdentity::normalize)
                         .filter(name -> name.matches(SPECIFIC_NAME))
                         .collect(Collectors.toUnmodifiableSet()),

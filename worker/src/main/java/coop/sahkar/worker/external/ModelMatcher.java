@@ -106,7 +106,7 @@ final class ModelMatcher {
                 model.origin().isEmpty() || model.origin().startsWith("sha256-")
                         ? model.name()
                         : model.file().map(Path::toString).orElse(model.origin());
-        return ("The pool lacks this model. An operator adds it with \"sahkar publish %s --no-weights --name %s\". "
+        return ("The pool lacks this model. An operator adds it with \"sahkar publish %s --no-weights --name %s\", or with any other GGUF file of it. "
                         + "If the pool has it under another name, add --engine-model %s to this worker.")
                 .formatted(
                         quote(source),

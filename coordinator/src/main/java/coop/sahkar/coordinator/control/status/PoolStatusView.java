@@ -63,6 +63,7 @@ import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
@@ -413,6 +414,13 @@ public final class PoolStatusView {
     }
 
     private int contextLength(PoolState state, ModelRecord model) {
+        Collection<WorkerPresence> holders = liveness.holders(model.id()).values();
+        List<ShardStatus> engines =
+                holders.stream().flatMap(worker -> worker.engine(model.id()).stream()).toList();
+        if (!engines.isEmpty() && engines.size() == holders.size()) {
+            int longest = engines.stream().mapToInt(ShardStatus::kvCells).max().orElseThrow();
+            return Math.min(longest, state.contextLength(model));
+        }
         int planned = sessionCapacity.maxTokens(state, model, target.get().shortContexts());
         return loadTests
                 .of(state, liveness.standings(state), model.id())

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.generation;
 
-import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -19,6 +18,7 @@ import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
