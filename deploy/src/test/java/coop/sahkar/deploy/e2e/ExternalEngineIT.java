@@ -93,7 +93,8 @@ class ExternalEngineIT {
             worker.awaitOutput("--no-weights");
             pool.run("publish", model.toString(), "--no-weights", "--name", MODEL);
             worker.awaitOutput("is served as " + MODEL);
-            await().until(pool::ready);
+            await().until(() -> pool.client().models().getFirst().ready());
+            assertThat(pool.client().models().getFirst().contextLength()).isEqualTo(512);
 
             InferenceRequest count =
                     InferenceRequest.prompt(MODEL, COUNT)
@@ -111,7 +112,6 @@ class ExternalEngineIT {
                 for (int i = 0; i < PIECES_BEFORE_KILL; i++) {
                     text.append(stream.next().text());
                 }
-                assertThat(stream.engine()).contains(product);
                 assertThat(stream.answering().orElseThrow().ownWeights()).isTrue();
                 ProcessHandle server = ProcessHandle.of(first.pid()).orElseThrow();
                 List<ProcessHandle> runners = server.descendants().toList();
@@ -121,6 +121,7 @@ class ExternalEngineIT {
                 try (Node _ = engine.start("restarted")) {
                     stream.forEachRemaining(piece -> text.append(piece.text()));
                 }
+                assertThat(stream.engine()).contains(product);
             }
             assertThat(text).hasToString(expected);
         }
