@@ -21,6 +21,7 @@ import urllib.request
 from argparse import Namespace
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -31,7 +32,7 @@ from coordinator_loss import add_coordinators
 from overnight_job import FOLLOWER_PORTS, ROUND_TRIP_MILLIS, sign_up
 from pool import Pool, SetupError, Turn, wait_for
 
-HOME = 1
+HOME = 3
 ENGINE_ADDRESS = "127.0.0.1:7501"
 ENGINE = SimpleNamespace(url="http://" + ENGINE_ADDRESS, tls=None)
 SLOTS, CONTEXT = 16, 1024
@@ -48,7 +49,7 @@ class Engine:
         self.is_ollama = "ollama" in options.engine.name
         self.start()
         if self.is_ollama:
-            Path("Modelfile").write_text(f"FROM {options.model}\n")
+            Path("Modelfile").write_text(f"FROM {options.model}\nPARAMETER num_thread 1\n")
             create = [options.engine, "create", "main"]
             pool.run(*pool.network.enter(HOME), *create, OLLAMA_HOST=ENGINE_ADDRESS)
 
@@ -112,7 +113,7 @@ def await_route(pool: Pool, key: str, route: list[int]) -> None:
     def is_used() -> bool:
         turn = chat(pool, key, "Hello", 1)
         turn.join()
-        return not turn.error and turn.route == route
+        return not turn.error and (turn.route == [HOME]) == ("engine" in name)
 
     wait_for(f"the route {route}", is_used, 120)
 
@@ -124,16 +125,17 @@ def start(options: Namespace, pool: Pool) -> tuple[Engine, str]:
     add_coordinators(pool, FOLLOWER_PORTS)
     pool.url = f"https://{homes.address(0)}:{FOLLOWER_PORTS[0]}"
     engine = Engine(options, pool)
-    engine.lend()
     publish = ["publish", options.model, "--name", "main"]
     if options.scenario == "faults":
+        pool.node_options += ["--speed", 200_000_000]  # so that the engine is preferred
         for _ in range(2):
-            pool.add_worker(700, row_millis=0, relayed=False)
+            pool.add_worker(700, row_millis=100, relayed=False)
         pool.settle(1)
         pool.command(*publish, "--min-stages", 2)
         pool.settle()
     else:
         pool.command(*publish, "--no-weights")
+    engine.lend()
     pool.network.mbit.value = options.mbit
     key = pool.create_key("member")
     await_route(pool, key, [HOME])
@@ -207,20 +209,20 @@ def hang_up(engine: Engine, pool: Pool, key: str) -> bool:
 
 
 def interrupted(
-    pool: Pool, key: str, fault: Callable[[], None], route: list[int], name: str
+    pool: Pool, key: str, fault: Callable[[], None], name: str
 ) -> bool:
     """The routes round differently, so a gap or a repeat shows in a count, not in prose."""
-    count = ", ".join(map(str, range(1, 61)))
+    count = ", ".join(map(str, range(1, 31)))
     messages = [{"role": "user", "content": f"Repeat this exactly: {count}"}]
     messages.append({"role": "assistant", "content": count[:20]})
     greedy = {"temperature": 0, "ignore_eos": False}
-    expected = finished(Turn(pool, key, "main", messages, 150, **greedy))
-    turn = Turn(pool, key, "main", messages, 150, **greedy)
+    expected = finished(Turn(pool, key, "main", messages, 60, **greedy))
+    turn = Turn(pool, key, "main", messages, 60, **greedy)
     while len(turn.token_times) < 20 and turn.is_alive():
         time.sleep(0.01)
     before = len(turn.token_times)
     fault()
-    same = finished(turn).text == expected.text and turn.route == route
+    same = finished(turn).text == expected.text and (turn.route == [HOME]) == ("engine" in name)
     log(
         f"{name} after {before} of {turn.completion_tokens} tokens on {turn.route}: "
         f"{'the same text' if same else repr(turn.text)}, a pause of {turn.longest_gap():.1f} s"
@@ -229,23 +231,20 @@ def interrupted(
 
 
 def faults(engine: Engine, pool: Pool, key: str) -> bool:
-    ring = [n for n, _ in pool.shards(pool.status()["models"][0]["id"]) if n != HOME]
     met = [hang_up(engine, pool, key)]
-    stop = lambda: engine.signal(signal.SIGSTOP)  # noqa: E731
-    met.append(interrupted(pool, key, stop, [HOME], "a suspended engine"))
+    stop = partial(engine.signal, signal.SIGSTOP)
+    met.append(interrupted(pool, key, stop, "a suspended engine"))
     engine.signal(signal.SIGCONT)
     await_route(pool, key, [HOME])
-    kill = lambda: engine.signal(signal.SIGKILL)  # noqa: E731
-    met.append(interrupted(pool, key, kill, [HOME], "kill -9 of the engine"))
+    kill = partial(engine.signal, signal.SIGKILL)
+    met.append(interrupted(pool, key, kill, "kill -9 of the engine"))
 
     def replace_ring() -> None:
-        """The workers wait, so that the response cannot end before the engine is back."""
-        pool.workers[ring[-1]].send_signal(signal.SIGSTOP)
-        engine.start()
-        for n in ring:
+        for n in pool.workers.keys() - {HOME}:
             pool.workers[n].kill()
+        engine.start()
 
-    met.append(interrupted(pool, key, replace_ring, ring, "kill -9 of the ring"))
+    met.append(interrupted(pool, key, replace_ring, "kill -9 of the ring"))
     return all(met)
 
 

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.external;
 
+import java.util.concurrent.atomic.AtomicInteger;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
@@ -29,14 +30,15 @@ import org.slf4j.LoggerFactory;
 final class EngineHead implements HeadHost.HeadModel {
     private static final Logger LOG = LoggerFactory.getLogger(EngineHead.class);
     private static final int RETRY_MILLIS = 1_000;
+    private static final int MIN_TIMED_TOKENS = 16;
 
     /** What a head needs from its host. */
     interface Host {
         /** Fails if the engine has another model behind this name by now. */
         void checkUnchanged() throws EngineException, InterruptedException;
 
-        /** The engine has failed, so that other generations would fail too. */
-        void onFault(EngineException fault);
+        /** The engine has failed a generation, and {@code inARow} since it last finished one. */
+        void onFault(EngineException fault, int inARow);
     }
 
     private final String product;
@@ -45,6 +47,7 @@ final class EngineHead implements HeadHost.HeadModel {
     private final EngineActivity activity;
     private final Host host;
     private final Time time;
+    private final AtomicInteger faults = new AtomicInteger();
 
     // All fields below are guarded by this.
     private final List<Run> runs = new ArrayList<>();
@@ -129,6 +132,8 @@ final class EngineHead implements HeadHost.HeadModel {
                 || (run.isFlex() && !active.stream().allMatch(Run::isFlex))) {
             return false;
         }
+        run.alone = runs.isEmpty();
+        runs.forEach(other -> other.alone = false);
         runs.add(run);
         run.thread.start();
         return true;
@@ -192,6 +197,11 @@ final class EngineHead implements HeadHost.HeadModel {
         runs.remove(run);
         GenerationEnd end = run.head.end();
         if (end != null) {
+            faults.set(0);
+            if (run.alone && run.start.committed().length == 0 && end.completionTokens() > MIN_TIMED_TOKENS) {
+                totals.setLoneDecodeMicros(
+                        Math.clamp(end.decodeMicros() / (end.completionTokens() - 1), 1, Integer.MAX_VALUE));
+            }
             int computed = end.promptTokens() - end.reusedTokens();
             totals.setTurns(totals.getTurns() + 1)
                     .setTurnCachedTokens(totals.getTurnCachedTokens() + end.reusedTokens())
@@ -210,6 +220,7 @@ final class EngineHead implements HeadHost.HeadModel {
         final HeadGeneration head;
         final Thread thread = Thread.ofVirtual().name("engine-generation").unstarted(this::run);
         volatile @Nullable Problem stopped;
+        boolean alone;
 
         Run(GenerationStart start, Sampling sampling, String schema) {
             this.start = start;
@@ -259,12 +270,13 @@ final class EngineHead implements HeadHost.HeadModel {
 
         private void onFailure(EngineException e) {
             String reason = String.valueOf(e.getMessage());
+            LOG.info("{} has failed a request: {}", product, reason);
             switch (e.kind()) {
                 case BUSY -> fail(overloaded("A donor's %s is busy.".formatted(product)));
                 case REJECTED -> fail(lost(reason));
                 case UNAVAILABLE, UNAUTHORIZED, CONTEXT_EXCEEDED, MALFORMED -> {
                     if (stopped == null) {
-                        host.onFault(e);
+                        host.onFault(e, faults.incrementAndGet());
                     }
                     fail(lost(reason));
                 }

@@ -49,8 +49,8 @@ public final class EngineHost implements HeadHost, AutoCloseable {
 
     private static final Backoff RETRY = new Backoff(TICK_MILLIS, 60_000);
 
-    /** A model that has served for this long starts its backoff anew. */
-    private static final long STABLE_MILLIS = 60_000;
+    /** Fewer may be the requests' own: Ollama breaks off a response that repeats one token. */
+    private static final int MAX_FAULTS_IN_A_ROW = 3;
 
     private final EngineOptions options;
     private final PoolModels pool;
@@ -192,11 +192,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     }
 
     private void release(Attachment one) {
-        long now = time.monotonicMillis();
         if (!one.fault.isEmpty()) {
-            if (now - one.attachedMillis > STABLE_MILLIS) {
-                failures.remove(one.model);
-            }
             recordFailure(one.model, failed(one.fault));
             one.fault = "";
         }
@@ -334,6 +330,7 @@ public final class EngineHost implements HeadHost, AutoCloseable {
             attachments.add(
                     new Attachment(current, model, match, span, tokenizer, open, probe(open)));
             unused = null;
+            failures.remove(model);
             if (leaving) {
                 leave();
             }
@@ -428,7 +425,6 @@ public final class EngineHost implements HeadHost, AutoCloseable {
         final Span span;
         final PoolModels.Tokenizer tokenizer;
         final EngineHead head;
-        final long attachedMillis = time.monotonicMillis();
         volatile boolean withdrawn;
 
         /** Why it was withdrawn, until the polling thread has counted that; empty for no fault. */
@@ -462,8 +458,11 @@ public final class EngineHost implements HeadHost, AutoCloseable {
         }
 
         @Override
-        public void onFault(EngineException e) {
-            withdraw(String.valueOf(e.getMessage()));
+        public void onFault(EngineException e, int inARow) {
+            nextPollMillis = Long.MIN_VALUE;
+            if (e.kind() != EngineException.Kind.UNAVAILABLE || inARow >= MAX_FAULTS_IN_A_ROW) {
+                withdraw(String.valueOf(e.getMessage()));
+            }
         }
 
         synchronized void withdraw(String reason) {

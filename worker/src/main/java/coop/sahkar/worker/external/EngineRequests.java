@@ -65,7 +65,7 @@ final class EngineRequests {
         if (lacking.isPresent()) {
             String field =
                     hasTools && lacking.get().equals("grammar") ? "tool_choice" : lacking.get();
-            throw rejected(field, product, "does not support this " + field);
+            throw rejected(field, product, "cannot serve this request because of \"%s\"".formatted(field));
         }
         return sampling;
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.v1.EngineReport;
 import com.google.common.primitives.Bytes;
 import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.MetadataBuilder;
@@ -326,13 +327,20 @@ final class EngineHostTest {
     void aFaultEndsTheResponseAndWithdrawsTheModelUntilItWorksAgain(Fault fault) throws Exception {
         MockEngine engine = engine(Product.VLLM, 0);
         EngineHost host = attached(engine);
-        long before = host.status().tokens();
 
         engine.setFault(fault, 2);
         RecordingSink sink = start(host, chat("my secret"), "");
-        await().until(() ->
-                host.status().tokens() >= before + tokens("my secret<|end|>>He").size());
-        pollUntil(() -> sink.hasEnded() && problem(host).contains("The engine has failed"));
+        await().until(() -> sink.tokens.size() == 2);
+        if (fault == Fault.HANG) {
+            time.advance(Duration.ofSeconds(21));
+        }
+        await().until(sink::hasEnded);
+        if (fault == Fault.CUT_OFF || fault == Fault.ERROR) {
+            assertThat(host.reports()).as("one request may be at fault itself").hasSize(1);
+            run(host, chat("Hi"), "");
+            run(host, chat("Hi"), "");
+        }
+        pollUntil(() -> problem(host).contains("The engine has failed"));
 
         assertThat(sink.text).hasToString("He");
         assertThat(sink.culprit).isEqualTo("w");
@@ -397,8 +405,7 @@ final class EngineHostTest {
         await().until(sink::hasEnded);
 
         assertThat(sink.text).isEmpty();
-        pollUntil(() -> !host.reports().isEmpty());
-        assertThat(host.reports().getFirst().getOwnWeights()).isTrue();
+        pollUntil(() -> host.reports().stream().anyMatch(EngineReport::getOwnWeights));
     }
 
     @Test

@@ -171,7 +171,7 @@ final class EmbeddingService extends JsonService {
                 models.resolveFixed(
                         ollama ? OllamaService.modelName(fields) : fields.text("model", ""),
                         task -> task != ModelTask.RERANKING);
-        return ollama ? OllamaModels.find(models, fixed).getModelId() : fixed;
+        return ollama ? models.shortId(OllamaModels.find(models, fixed)) : fixed;
     }
 
     private static HttpResponse openAiResponse(EmbeddingBatch.Result result, boolean base64) {

@@ -19,7 +19,6 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import tools.jackson.core.JacksonException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -203,8 +202,7 @@ final class OllamaEngine implements ExternalEngine {
                 .set("options", options);
     }
 
-    private ObjectNode encode(EngineModel model, CompletionRequest request, ObjectNode options)
-            throws EngineException {
+    private static ObjectNode encode(EngineModel model, CompletionRequest request, ObjectNode options) {
         Sampling sampling = request.sampling();
         for (Parameter penalty : SamplerType.PENALTIES.switches()) {
             if (!options.has(penalty.llamaName())) {
@@ -216,11 +214,7 @@ final class OllamaEngine implements ExternalEngine {
             body.put("logprobs", true).put("top_logprobs", sampling.logprobs() - 1);
         }
         if (!sampling.grammar().isEmpty()) {
-            try {
-                body.set("format", EngineHttp.JSON.readTree(request.schema()));
-            } catch (JacksonException _) {
-                throw http.error(Kind.REJECTED, "cannot be sent a schema that is not JSON");
-            }
+            body.set("format", EngineHttp.JSON.readTree(request.schema()));
         }
         return body;
     }

@@ -53,7 +53,7 @@ record SamplingSupport(
             if (request.schema().isEmpty()) {
                 return Optional.of("grammar");
             }
-            if (!has(Feature.SCHEMA)) {
+            if (!has(Feature.SCHEMA) || !OllamaSchemas.isEnforced(request.schema())) {
                 return Optional.of("response_format");
             }
         }
