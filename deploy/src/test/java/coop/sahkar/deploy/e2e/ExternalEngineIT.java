@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.external;
 
-import java.util.concurrent.atomic.AtomicInteger;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
@@ -22,6 +21,7 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -198,9 +198,14 @@ final class EngineHead implements HeadHost.HeadModel {
         GenerationEnd end = run.head.end();
         if (end != null) {
             faults.set(0);
-            if (run.alone && run.start.committed().length == 0 && end.completionTokens() > MIN_TIMED_TOKENS) {
+            if (run.alone
+                    && run.start.committed().length == 0
+                    && end.completionTokens() > MIN_TIMED_TOKENS) {
                 totals.setLoneDecodeMicros(
-                        Math.clamp(end.decodeMicros() / (end.completionTokens() - 1), 1, Integer.MAX_VALUE));
+                        Math.clamp(
+                                end.decodeMicros() / (end.completionTokens() - 1),
+                                1,
+                                Integer.MAX_VALUE));
             }
             int computed = end.promptTokens() - end.reusedTokens();
             totals.setTurns(totals.getTurns() + 1)

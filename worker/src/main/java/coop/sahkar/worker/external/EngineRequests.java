@@ -65,7 +65,8 @@ final class EngineRequests {
         if (lacking.isPresent()) {
             String field =
                     hasTools && lacking.get().equals("grammar") ? "tool_choice" : lacking.get();
-            throw rejected(field, product, "cannot serve this request because of \"%s\"".formatted(field));
+            throw rejected(
+                    field, product, "cannot serve this request because of \"%s\"".formatted(field));
         }
         return sampling;
     }

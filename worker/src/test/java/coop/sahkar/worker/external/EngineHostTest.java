@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.proto.v1.EngineReport;
 import com.google.common.primitives.Bytes;
 import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.MetadataBuilder;
@@ -19,6 +18,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.EngineReport;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.RunRequest;

@@ -202,7 +202,8 @@ final class OllamaEngine implements ExternalEngine {
                 .set("options", options);
     }
 
-    private static ObjectNode encode(EngineModel model, CompletionRequest request, ObjectNode options) {
+    private static ObjectNode encode(
+            EngineModel model, CompletionRequest request, ObjectNode options) {
         Sampling sampling = request.sampling();
         for (Parameter penalty : SamplerType.PENALTIES.switches()) {
             if (!options.has(penalty.llamaName())) {
