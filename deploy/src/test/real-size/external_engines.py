@@ -38,7 +38,11 @@ ENGINE = SimpleNamespace(url="http://" + ENGINE_ADDRESS, tls=None)
 SLOTS, CONTEXT = 16, 1024
 SPEED_ROUNDS, SPEED_TOKENS, MIN_RATIO = 5, 256, 0.95
 STORY = "Write a very long story about a lighthouse keeper and her cat."
-QUESTIONS = [STORY, "Write a Python function that sorts a list.", "Say नमस्ते and 世界 😀"]
+QUESTIONS = [
+    STORY,
+    "Write a Python function that sorts a list.",
+    "Say नमस्ते and 世界 😀",
+]
 
 
 class Engine:
@@ -49,7 +53,9 @@ class Engine:
         self.is_ollama = "ollama" in options.engine.name
         self.start()
         if self.is_ollama:
-            Path("Modelfile").write_text(f"FROM {options.model}\nPARAMETER num_thread 1\n")
+            Path("Modelfile").write_text(
+                f"FROM {options.model}\nPARAMETER num_thread 1\n"
+            )
             create = [options.engine, "create", "main"]
             pool.run(*pool.network.enter(HOME), *create, OLLAMA_HOST=ENGINE_ADDRESS)
 
@@ -79,7 +85,8 @@ class Engine:
             return executor.submit(call).result()
 
     def lend(self) -> None:
-        pool, firewall = self.pool, ["iptables", "-A", "INPUT", "-i", "wan", "-p", "tcp"]
+        pool = self.pool
+        firewall = ["iptables", "-A", "INPUT", "-i", "wan", "-p", "tcp"]
         pool.run(*pool.network.enter(HOME), *firewall, "--syn", "-j", "DROP")
         command = pool.as_donor(HOME, "worker", *pool.node_options, "--id", f"w{HOME}")
         command += ["--engine", ENGINE.url, "--engine-slots", SLOTS]
@@ -113,7 +120,7 @@ def await_route(pool: Pool, key: str, route: list[int]) -> None:
     def is_used() -> bool:
         turn = chat(pool, key, "Hello", 1)
         turn.join()
-        return not turn.error and (turn.route == [HOME]) == ("engine" in name)
+        return not turn.error and turn.route == route
 
     wait_for(f"the route {route}", is_used, 120)
 
@@ -208,9 +215,7 @@ def hang_up(engine: Engine, pool: Pool, key: str) -> bool:
     return idle_since - began <= 1
 
 
-def interrupted(
-    pool: Pool, key: str, fault: Callable[[], None], name: str
-) -> bool:
+def interrupted(pool: Pool, key: str, fault: Callable[[], None], name: str) -> bool:
     """The routes round differently, so a gap or a repeat shows in a count, not in prose."""
     count = ", ".join(map(str, range(1, 31)))
     messages = [{"role": "user", "content": f"Repeat this exactly: {count}"}]
@@ -222,7 +227,9 @@ def interrupted(
         time.sleep(0.01)
     before = len(turn.token_times)
     fault()
-    same = finished(turn).text == expected.text and (turn.route == [HOME]) == ("engine" in name)
+    same = finished(turn).text == expected.text
+    if (turn.route == [HOME]) != ("engine" in name):
+        raise SetupError(f"The response began on the other route, {turn.route}.")
     log(
         f"{name} after {before} of {turn.completion_tokens} tokens on {turn.route}: "
         f"{'the same text' if same else repr(turn.text)}, a pause of {turn.longest_gap():.1f} s"
