@@ -72,7 +72,7 @@ final class PendingPublisher implements AutoCloseable {
                 Optional<String> file = listed.file().filter(Files::isReadable).map(Path::toString);
                 if (file.isEmpty()) {
                     output.accept(
-                            "%s names no GGUF file for %s that you can read. To offer that model, run 'sahkar publish hf.co/USER/REPO' with a GGUF repository of it."
+                            "%s names no GGUF file for %s that you can read. To offer that model, run 'sahkar publish hf.co/USER/REPO --no-weights' with a GGUF repository of it."
                                     .formatted(
                                             engine.product(), TerminalText.escape(listed.name())));
                 } else if (!queued.contains(file.get())
