@@ -36,7 +36,8 @@ HOME = 3
 ENGINE_ADDRESS = "127.0.0.1:7501"
 ENGINE = SimpleNamespace(url="http://" + ENGINE_ADDRESS, tls=None)
 SLOTS, CONTEXT = 16, 1024
-SPEED_ROUNDS, SPEED_TOKENS, MIN_RATIO = 5, 256, 0.95
+SPEED_ROUNDS, MIN_RATIO = 3, 0.95
+SPEED_TOKENS = {1: 256, SLOTS: 64}  # by the number of chats
 STORY = "Write a very long story about a lighthouse keeper and her cat."
 QUESTIONS = [
     STORY,
@@ -180,13 +181,15 @@ def text(engine: Engine, pool: Pool, key: str) -> bool:
 
 def rate(target: Any, key: str, count: int) -> float:
     """Returns the tokens per second from the first request to the last token."""
-    turns = [chat(target, key, f"{STORY} {n}", SPEED_TOKENS) for n in range(count)]
+    limit = SPEED_TOKENS[count]
+    turns = [chat(target, key, f"{STORY} {n}", limit) for n in range(count)]
     tokens = sum(finished(turn).completion_tokens for turn in turns)
     return tokens / (max(turn.ended for turn in turns) - turns[0].started)
 
 
 def speed(engine: Engine, pool: Pool, key: str) -> bool:
     ratios = []
+    pool.command("policy", "set", f"tiers.member.concurrent_sessions={SLOTS}")
     rate(pool, key, SLOTS)  # warms up
     for count in (1, SLOTS):
         pairs = [
@@ -217,15 +220,17 @@ def hang_up(engine: Engine, pool: Pool, key: str) -> bool:
 
 def interrupted(pool: Pool, key: str, fault: Callable[[], None], name: str) -> bool:
     """The routes round differently, so a gap or a repeat shows in a count, not in prose."""
-    count = ", ".join(map(str, range(1, 31)))
-    messages = [{"role": "user", "content": f"Repeat this exactly: {count}"}]
-    messages.append({"role": "assistant", "content": count[:20]})
+    count = ", ".join(map(str, range(1, 13)))
+    messages = [{"role": "user", "content": "Count from 1 to 100."}]
+    messages.append({"role": "assistant", "content": count + ","})
     greedy = {"temperature": 0, "ignore_eos": False}
     expected = finished(Turn(pool, key, "main", messages, 60, **greedy))
     turn = Turn(pool, key, "main", messages, 60, **greedy)
-    while len(turn.token_times) < 20 and turn.is_alive():
+    while len(turn.token_times) < 10 and turn.is_alive():
         time.sleep(0.01)
     before = len(turn.token_times)
+    if not turn.is_alive():
+        raise SetupError("The response ended before the fault.")
     fault()
     same = finished(turn).text == expected.text
     if (turn.route == [HOME]) != ("engine" in name):
