@@ -37,6 +37,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.BiFunction;
@@ -79,7 +80,9 @@ class CopyMethodsTest {
                     entry(
                             "StageOffer.withoutLoad",
                             Set.of("freePositions", "queuedRows", "sessions")),
-                    entry("Ticket.withRoute", Set.of("tailKey")));
+                    entry("Ticket.withRoute", Set.of("tailKey")),
+                    // A worker with an engine lends nothing else.
+                    entry("WorkerOptions.build", Set.of("gpu", "memoryBytes")));
 
     /** Valid instances of classes that reject random fields. */
     private static final Map<String, RandomValues.Example> EXAMPLES =
@@ -172,7 +175,6 @@ class CopyMethodsTest {
         assertThat(methods)
                 .extracting(CopyMethodsTest::name)
                 .contains("Ticket.withRoute", "Sampling.toBuilder", "StateChange.withPolicy")
-                .contains("Builder.build")
                 .containsAll(ALSO_CHANGES.keySet())
                 .containsAll(ARGUMENTS.keySet());
         return methods.stream()
@@ -209,7 +211,11 @@ class CopyMethodsTest {
     }
 
     private static String name(Method method) {
-        return method.getDeclaringClass().getSimpleName() + "." + method.getName();
+        Class<?> owner =
+                method.getName().equals("build")
+                        ? method.getReturnType()
+                        : method.getDeclaringClass();
+        return owner.getSimpleName() + "." + method.getName();
     }
 
     /** The fields that the method changes although it should not. */
@@ -292,7 +298,8 @@ class CopyMethodsTest {
             throws ReflectiveOperationException {
         Field field = instance.getClass().getDeclaredField(name);
         field.setAccessible(true);
-        field.set(instance, value);
+        boolean unwraps = value instanceof Optional<?> && field.getType() != Optional.class;
+        field.set(instance, unwraps ? ((Optional<?>) value).orElse(null) : value);
     }
 
     private static List<String> differences(
