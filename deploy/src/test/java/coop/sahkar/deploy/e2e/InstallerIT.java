@@ -147,6 +147,9 @@ class InstallerIT {
         assertThat(asDonor(0, "join '" + link + "' --name asha" + account)).contains("asha");
         asDonor(0, "publish " + Distribution.bundledModel() + account);
         assertThat(asDonor(0, "chat 'What is a worker?'" + account)).contains("volunteer");
+        Files.writeString(scratch.resolve("prompts.txt"), "What is a worker?\n");
+        asDonor(0, "batch ../prompts.txt --output ../results.jsonl" + account);
+        assertThat(scratch.resolve("results.jsonl")).content().contains("volunteer");
         Map<String, String> expected =
                 Map.ofEntries(
                         entry("complete -n 4 --json 'A worker is'" + account, "\"text\""),
