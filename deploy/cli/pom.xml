@@ -104,9 +104,8 @@
                                 <pathconvert property="jars" refid="maven.runtime.classpath" pathsep="${line.separator}">
                                     <chainedmapper>
                                         <flattenmapper/>
-                                        <!-- Metrics are served as text; Prometheus's protobuf format would add 2 MB.
-                                             Only gRPC's StatusProto, which nothing calls, needs Google's common protos. -->
-                                        <regexpmapper from="^(?!prometheus-metrics-exposition-formats-|proto-google-common-protos-)(.+?)-[0-9].*[.]jar$" to="\1"/>
+                                        <!-- Metrics are served as text; Prometheus's protobuf format would add 2 MB. -->
+                                        <regexpmapper from="^(?!prometheus-metrics-exposition-formats-)(.+?)-[0-9].*[.]jar$" to="\1"/>
                                     </chainedmapper>
                                 </pathconvert>
                                 <echo file="${project.basedir}/target/donor-jars.txt"

@@ -81,7 +81,20 @@
                 <exclude>org.derive4j:derive4j-annotation</exclude>
                 <!-- Its classes are made younger first. -->
                 <exclude>info.picocli:picocli</exclude>
+                <exclude>com.fasterxml.jackson.core:jackson-core</exclude>
+                <exclude>com.fasterxml.jackson.core:jackson-databind</exclude>
             </excludes>
+        </dependencySet>
+        <!-- Armeria's Jackson 2 has the artifact ids of Jackson 3, and donor-jars.txt selects jars by name. -->
+        <dependencySet>
+            <outputDirectory>lib</outputDirectory>
+            <scope>runtime</scope>
+            <useProjectArtifact>false</useProjectArtifact>
+            <outputFileNameMapping>fasterxml-${artifact.artifactId}-${artifact.version}.jar</outputFileNameMapping>
+            <includes>
+                <include>com.fasterxml.jackson.core:jackson-core</include>
+                <include>com.fasterxml.jackson.core:jackson-databind</include>
+            </includes>
         </dependencySet>
     </dependencySets>
 </component>

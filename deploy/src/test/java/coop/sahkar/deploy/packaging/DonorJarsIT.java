@@ -72,6 +72,7 @@ public class DonorJarsIT {
     void theListHasJarsThatAreLoadedIndirectlyAndNoServerLibrary() throws IOException {
         assertThat(DonorFiles.program(Distribution.folder()).keySet())
                 .map(jar -> jar.replaceAll("^lib/|-\\d.*", ""))
+                .containsOnlyOnce("jackson-core", "jackson-databind")
                 .contains("commons-lang3", "logback-classic", "jna-jpms", "llama")
                 .contains("prometheus-metrics-exposition-textformats", "picocli", "sahkar-cli")
                 .noneMatch(jar ->
