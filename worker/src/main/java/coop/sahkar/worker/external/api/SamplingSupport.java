@@ -85,6 +85,8 @@ record SamplingSupport(
                     || parameter == Parameter.DRY_PENALTY_LAST_N) {
                 // Engines differ on whether -1 and 0 mean everything or nothing.
                 json.put(name, value > 0 ? (int) value : contextLength);
+            } else if (parameter == Parameter.TOP_K && isArgmax(sampling)) {
+                json.put(name, 1); // or llama.cpp computes the softmax of the whole vocabulary
             } else if (parameter.isInteger()) {
                 json.put(name, (int) value);
             } else {
@@ -107,6 +109,10 @@ record SamplingSupport(
                 .filter(type -> !greedy || type == SamplerType.PENALTIES || type == SamplerType.DRY)
                 .filter(sampling::isOn)
                 .toList();
+    }
+
+    private static boolean isArgmax(Sampling sampling) {
+        return isGreedy(sampling) && activeSamplers(sampling).isEmpty();
     }
 
     /** As in the pool's sampler chain, a temperature of 0 alone does not imply the argmax. */

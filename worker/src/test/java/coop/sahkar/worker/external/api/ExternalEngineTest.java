@@ -208,11 +208,19 @@ class ExternalEngineTest {
     @Test
     void overridesOllamasDefaults() throws Exception {
         try (MockEngine mock = new MockEngine(Product.OLLAMA)) {
-            var _ = complete(mock, request(Sampling.builder().seed(-2).build()));
+            var _ = complete(mock, request(Sampling.builder().temperature(1).seed(-2).build()));
             assertThat(mock.requests().getFirst().toString())
                     .contains("\"raw\":true", "\"truncate\":false", "\"shift\":false")
                     .contains("\"stop\":[]", "\"top_k\":0", "\"repeat_penalty\":1", "\"seed\":1")
                     .doesNotContain("num_ctx");
+        }
+    }
+
+    @Test
+    void greedySamplingNeedsOnlyTheBestToken() throws Exception {
+        try (MockEngine mock = new MockEngine(Product.LLAMA_SERVER)) {
+            var _ = complete(mock, request(Sampling.builder().build()));
+            assertThat(mock.requests().getFirst().path("top_k").asInt()).isEqualTo(1);
         }
     }
 
