@@ -283,9 +283,20 @@ final class EngineHead implements HeadHost.HeadModel {
                     if (stopped == null) {
                         host.onFault(e, faults.incrementAndGet());
                     }
-                    fail(lost(reason));
+                    fail(
+                            e.kind() == EngineException.Kind.CONTEXT_EXCEEDED
+                                    ? tooLong()
+                                    : lost(reason));
                 }
             }
+        }
+
+        /** The model is withdrawn too, so that the host reads its context again. */
+        private Problem tooLong() {
+            return Problem.of(
+                    Problem.Kind.CONTEXT_LENGTH_EXCEEDED,
+                    "The prompt has %d tokens, and the context of a donor's %s holds fewer; shorten it."
+                            .formatted(start.prompt().length, product));
         }
 
         private void fail(Problem problem) {

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.external;
 
 import coop.sahkar.base.Backoff;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
@@ -177,17 +178,23 @@ public final class EngineHost implements HeadHost, AutoCloseable {
     private void run() {
         while (!closed) {
             try {
-                attachments.stream().filter(one -> one.withdrawn).forEach(this::release);
-                if (!leaving && time.monotonicMillis() >= nextPollMillis) {
-                    nextPollMillis = time.monotonicMillis() + ENGINE_POLL_MILLIS;
-                    poll();
-                }
+                tick();
                 time.sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
             } catch (InterruptedException _) {
                 // The host is closed, or a probe has ended just before its interrupt.
-            } catch (RuntimeException e) {
-                LOG.error("internal error in the engine host", e);
             }
+        }
+    }
+
+    private void tick() throws InterruptedException {
+        try {
+            attachments.stream().filter(one -> one.withdrawn).forEach(this::release);
+            if (!leaving && time.monotonicMillis() >= nextPollMillis) {
+                nextPollMillis = time.monotonicMillis() + ENGINE_POLL_MILLIS;
+                poll();
+            }
+        } catch (RuntimeException e) {
+            LOG.error("internal error in the engine host", e);
         }
     }
 
@@ -225,7 +232,8 @@ public final class EngineHost implements HeadHost, AutoCloseable {
             failures.keySet().retainAll(models);
             reconcile(current, models);
         } catch (EngineException e) {
-            if (activity.tokens() == tokens) { // otherwise it is only too busy to answer
+            // The engine may be too busy to answer. If it is lost, its requests fail by themselves.
+            if (activity.tokens() == tokens && activity.isIdle()) {
                 onEngineLost(String.valueOf(e.getMessage()));
             }
         } catch (IOException e) {
@@ -286,20 +294,26 @@ public final class EngineHost implements HeadHost, AutoCloseable {
                 Comparator.comparing((Map.Entry<EngineModel, Match> e) -> e.getValue().ownWeights())
                         .thenComparing(entry -> entry.getKey().name()));
         for (Map.Entry<EngineModel, Match> entry : found) {
-            String name = ModelMatcher.nameOf(entry.getValue().modelId());
-            String problem =
-                    !allowed.test(name)
-                            ? "Your choice of models excludes %s; see 'sahkar limits'."
-                            : taken.size() >= Limits.MAX_ASSIGNED_SHARDS
-                                    ? "The engine serves too many models to add %s."
-                                    : taken.add(entry.getValue().modelId())
-                                            ? ""
-                                            : "Another of the engine's models serves %s.";
+            String problem = take(entry.getValue().modelId(), taken);
             if (!problem.isEmpty()) {
-                entry.setValue(new Match("", true, problem.formatted(name)));
+                entry.setValue(new Match("", true, problem));
             }
         }
         return matches;
+    }
+
+    /** Adds a model to those that the engine serves, or returns why it cannot. */
+    private String take(String modelId, Set<String> taken) {
+        String name = ModelNames.of(modelId);
+        if (!allowed.test(name)) {
+            return "Your choice of models excludes %s; see 'sahkar limits'.".formatted(name);
+        }
+        if (taken.size() >= Limits.MAX_ASSIGNED_SHARDS) {
+            return "The engine serves too many models to add %s.".formatted(name);
+        }
+        return taken.add(modelId)
+                ? ""
+                : "Another of the engine's models serves %s.".formatted(name);
     }
 
     private Optional<Attachment> attachment(EngineModel model) {

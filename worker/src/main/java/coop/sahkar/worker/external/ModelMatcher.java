@@ -1,5 +1,6 @@
 package coop.sahkar.worker.external;
 
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.model.manifest.DefaultName;
 import coop.sahkar.worker.external.api.EngineModel;
 import java.io.IOException;
@@ -37,10 +38,6 @@ final class ModelMatcher {
         this.chosen = chosen;
     }
 
-    static String nameOf(String modelId) {
-        return modelId.substring(0, modelId.lastIndexOf('@'));
-    }
-
     /** Forgets the models that are no longer listed. */
     void retain(List<EngineModel> models, List<String> ids) {
         published.keySet().retainAll(ids);
@@ -57,10 +54,10 @@ final class ModelMatcher {
                 Optional.ofNullable(chosen.get(model.name()))
                         .or(() ->
                                 Optional.ofNullable(
-                                        chosen.get(model.name().replaceFirst(":latest$", ""))));
+                                        chosen.get(ModelNames.stripLatestTag(model.name()))));
         String copyOf = "";
         for (String id : ids) {
-            if (choice.filter(name -> !name.equalsIgnoreCase(nameOf(id)) && !name.equals(id))
+            if (choice.filter(name -> !name.equalsIgnoreCase(ModelNames.of(id)) && !name.equals(id))
                             .isPresent()
                     || !own.hasShapeOf(identity(id))) {
                 continue;
@@ -70,7 +67,7 @@ final class ModelMatcher {
             }
             boolean named =
                     choice.isPresent()
-                            || model.name().equalsIgnoreCase(nameOf(id))
+                            || model.name().equalsIgnoreCase(ModelNames.of(id))
                             || own.hasNameOf(identity(id));
             copyOf = copyOf.isEmpty() && named ? id : copyOf;
         }

@@ -355,6 +355,39 @@ final class EngineHostTest {
     }
 
     @Test
+    void aContextThatIsShorterThanReportedIsAnErrorOfTheRequest() throws Exception {
+        MockEngine engine = engine(Product.VLLM, 0);
+        engine.setResponse(
+                "/v1/models",
+                """
+                {"data":[{"id":"Tiny-1B","owned_by":"vllm","root":"Tiny-1B","max_model_len":4096}]}
+                """);
+        engine.setContextLength(200);
+        EngineHost host = attached(engine);
+
+        Problem problem = Objects.requireNonNull(run(host, chat("a".repeat(300)), "").problem);
+
+        assertThat(problem.kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
+    }
+
+    @Test
+    void aFailedPollDoesNotEndAPrefill() throws Exception {
+        MockEngine engine = engine(Product.VLLM, 0);
+        EngineHost host = attached(engine);
+        int probes = engine.requests().size();
+        engine.setFault(Fault.HANG, 0);
+        RecordingSink sink = start(host, chat("Hi"), "");
+        await().until(() -> engine.requests().size() > probes);
+
+        engine.setResponse("/v1/models", "too busy");
+        int queries = engine.queries();
+        pollUntil(() -> engine.queries() > queries + 1);
+
+        assertThat(sink.hasEnded()).isFalse();
+        assertThat(host.reports()).hasSize(1);
+    }
+
+    @Test
     void aCancellationClosesTheConnection() throws Exception {
         MockEngine engine = engine(Product.OLLAMA, 0);
         EngineHost host = attached(engine);

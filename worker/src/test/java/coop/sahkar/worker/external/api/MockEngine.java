@@ -17,6 +17,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
@@ -63,6 +64,7 @@ public final class MockEngine implements AutoCloseable {
     private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
     private final List<JsonNode> requests = new CopyOnWriteArrayList<>();
     private final Map<String, String> overrides = new ConcurrentHashMap<>();
+    private final AtomicInteger queries = new AtomicInteger();
     private final Semaphore disconnects = new Semaphore(0);
     private volatile Function<JsonNode, List<Piece>> script =
             _ -> List.of(Piece.of("Hello", 10), Piece.of(" world", 11));
@@ -136,6 +138,11 @@ public final class MockEngine implements AutoCloseable {
         return List.copyOf(requests);
     }
 
+    /** The number of other requests so far. */
+    public int queries() {
+        return queries.get();
+    }
+
     /** Waits until a client has disconnected from an unfinished response. */
     public void awaitDisconnect() throws InterruptedException {
         disconnects.acquire();
@@ -156,6 +163,7 @@ public final class MockEngine implements AutoCloseable {
                 send(exchange, 404, "404 page not found");
             } else {
                 send(exchange, 200, response);
+                queries.incrementAndGet();
             }
         } catch (IOException _) {
             disconnects.release();
