@@ -5,8 +5,8 @@ text    greedy text beside the engine's own, as a member and as a guest
 speed   one chat and 16, beside the same chats sent to the engine in its home
 faults  a hang-up, kill -9 of the engine and of a ring in mid-response, and an engine that hangs
 
-Exits with 1 if a target is missed, and with 2 if the run could not be completed. Needs Linux, cc,
-curl, iproute2, iptables, util-linux, gguf and numpy.
+Exits with 1 if a target is missed, and with 2 if the run could not be completed. Needs Linux, two
+cores, cc, curl, iproute2, iptables, util-linux, gguf and numpy.
 """
 
 import argparse
@@ -39,6 +39,8 @@ SLOTS, CONTEXT = 16, 1024
 SPEED_ROUNDS, MIN_RATIO = 3, 0.95
 SPEED_TOKENS = {1: 256, SLOTS: 64}  # by the number of chats
 STORY = "Write a very long story about a lighthouse keeper and her cat."
+# The default of SmolLM2's template. Ollama chooses a template of its own, which has none.
+SYSTEM = "You are a helpful AI assistant named SmolLM, trained by Hugging Face"
 QUESTIONS = [
     STORY,
     "Write a Python function that sorts a list.",
@@ -67,6 +69,7 @@ class Engine:
             "engine",
             [
                 *self.pool.network.enter(HOME),
+                *["taskset", "-c", self.options.engine_core],
                 self.options.engine,
                 *(["serve"] if self.is_ollama else server),
             ],
@@ -105,7 +108,8 @@ class Engine:
 
 
 def chat(target: Any, key: str, question: str, tokens: int) -> Turn:
-    messages = [{"role": "user", "content": question}]
+    messages = [{"role": "system", "content": SYSTEM}]
+    messages.append({"role": "user", "content": question})
     neutral = {"temperature": 0, "frequency_penalty": 0, "ignore_eos": False}
     return Turn(target, key, "main", messages, tokens, **neutral)
 
@@ -154,8 +158,7 @@ def own_text(engine: Engine, question: str) -> str:
     """Ollama chooses a template of its own for a chat, so it gets the model's."""
     if not engine.is_ollama:
         return finished(chat(ENGINE, "", question, 64)).text
-    system = "You are a helpful AI assistant named SmolLM, trained by Hugging Face"
-    turns = [("system", system), ("user", question)]
+    turns = [("system", SYSTEM), ("user", question)]
     prompt = "".join(f"<|im_start|>{role}\n{text}<|im_end|>\n" for role, text in turns)
     body = {"model": "main", "raw": True, "stream": False}
     body["prompt"] = prompt + "<|im_start|>assistant\n"
@@ -190,12 +193,16 @@ def rate(target: Any, key: str, count: int) -> float:
 def speed(engine: Engine, pool: Pool, key: str) -> bool:
     ratios = []
     pool.command("policy", "set", f"tiers.member.concurrent_sessions={SLOTS}")
+    direct = finished(engine.at_home(chat, ENGINE, "", STORY, 1))
+    if direct.prompt_tokens != finished(chat(pool, key, STORY, 1)).prompt_tokens:
+        raise SetupError("The engine's own template gives another prompt.")
     rate(pool, key, SLOTS)  # warms up
     for count in (1, SLOTS):
         pairs = [
             (engine.at_home(rate, ENGINE, "", count), rate(pool, key, count))
             for _ in range(SPEED_ROUNDS)
         ]
+        log(", ".join(f"{pooled:.1f} of {own:.1f}" for own, pooled in pairs))
         own, pooled = (statistics.median(rates) for rates in zip(*pairs, strict=True))
         ratios.append(pooled / own)
         log(f"{count} at once: {pooled:.1f} of {own:.1f} tokens/s, {ratios[-1]:.2f}")
@@ -273,6 +280,11 @@ def main() -> int:
     options = parse_common_options(parser, minutes=20)
 
     def measure(options: Namespace, pool: Pool) -> int:
+        *others, options.engine_core = sorted(os.sched_getaffinity(0))
+        if options.scenario == "speed":
+            # Like a GPU, the engine's core runs no coordinator, worker or client.
+            for pid in (0, pool.network.carrier.pid):
+                os.sched_setaffinity(pid, others)
         engine, key = start(options, pool)
         try:
             return 0 if scenarios[options.scenario](engine, pool, key) else 1
