@@ -79,14 +79,21 @@ final class PageHtml {
 
     private PageHtml() {}
 
+    /** The hidden field with a limit's value from when the page was opened. */
+    static String shownField(Limit limit) {
+        return "shown-" + limit.key();
+    }
+
     /**
      * The whole page.
      *
      * @param typed the text of each field
+     * @param shown its text before the donor typed
      * @param errors the fields that were refused, and why
      */
     static String page(
             Function<Limit, String> typed,
+            Function<Limit, String> shown,
             Map<Limit, String> errors,
             Controls saved,
             Supervisor.Status status) {
@@ -103,7 +110,7 @@ final class PageHtml {
             fields.append(
                     """
                     <div class="limit"><label for="%1$s">%2$s</label><div>
-                    %3$s
+                    %3$s<input type="hidden" name="%6$s" value="%7$s">
                     <small id="%1$s-note" class="%4$s">%5$s</small></div></div>
                     """
                             .formatted(
@@ -111,7 +118,9 @@ final class PageHtml {
                                     limit.label(),
                                     field(limit, typed.apply(limit)),
                                     errors.containsKey(limit) ? "error" : "",
-                                    escape(errors.getOrDefault(limit, note))));
+                                    escape(errors.getOrDefault(limit, note)),
+                                    shownField(limit),
+                                    escape(shown.apply(limit))));
         }
         String introduction =
                 errors.isEmpty()

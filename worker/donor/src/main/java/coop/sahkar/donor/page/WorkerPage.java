@@ -155,7 +155,11 @@ public final class WorkerPage implements AutoCloseable {
                                 exchange,
                                 200,
                                 PageHtml.page(
-                                        controls()::text, Map.of(), controls(), status.get()));
+                                        controls()::text,
+                                        controls()::text,
+                                        Map.of(),
+                                        controls(),
+                                        status.get()));
                 case "GET status" ->
                         send(
                                 exchange,
@@ -216,6 +220,7 @@ public final class WorkerPage implements AutoCloseable {
                     400,
                     PageHtml.page(
                             limit -> form.getOrDefault(limit.key(), ""),
+                            limit -> form.getOrDefault(PageHtml.shownField(limit), ""),
                             errors,
                             controls(),
                             status.get()));
@@ -239,10 +244,11 @@ public final class WorkerPage implements AutoCloseable {
             default -> {
                 for (Limit limit : Limit.values()) {
                     try {
-                        controls =
-                                controls.with(
-                                        limit,
-                                        form.getOrDefault(limit.key(), controls.text(limit)));
+                        // An older tab must not undo what was saved since it was opened.
+                        String typed = form.get(limit.key());
+                        if (typed != null && !typed.equals(form.get(PageHtml.shownField(limit)))) {
+                            controls = controls.with(limit, typed);
+                        }
                     } catch (IllegalArgumentException e) {
                         errors.put(limit, String.valueOf(e.getMessage()));
                     }

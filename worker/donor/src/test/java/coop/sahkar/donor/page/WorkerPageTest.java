@@ -90,6 +90,18 @@ class WorkerPageTest {
     }
 
     @Test
+    void anOlderTabSavesOnlyWhatWasChangedInIt() throws IOException {
+        assertThat(send("GET " + url().getPath(), ownHeaders(), ""))
+                .contains("name=\"shown-hours\" value=\"\"");
+        post("limits", "hours=10pm-7am&shown-hours=");
+
+        post("limits", "memory=8+GB&shown-memory=&hours=&shown-hours=");
+
+        assertThat(saved())
+                .isEqualTo(Controls.NONE.with(Limit.MEMORY, "8 GB").with(Limit.HOURS, "10pm-7am"));
+    }
+
+    @Test
     void anInvalidFormSavesNothingAndKeepsWhatWasTyped() throws IOException {
         String response = post("limits", "memory=8+GB&hours=%22%3E%3Cb%3E");
 
