@@ -74,7 +74,8 @@ class ConnectionReporterTest {
                 .noneMatch(line -> line.contains("certificate"));
         reporter.onDetached(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
         runProbes();
-        assertThat(lines.getLast()).contains(AT, "sahkar identity list");
+        assertThat(lines.getLast())
+                .contains(AT, "sahkar identity list", "its account deleted", "/join");
     }
 
     @Test

@@ -23,6 +23,9 @@ import java.util.function.LongSupplier;
  * threads.
  */
 final class ConnectionReporter {
+    private static final String IF_REMOVED =
+            " If this machine was removed, or its account deleted, it cannot return by itself: stop it with Ctrl-C or 'sahkar service remove worker'. To lend again, delete the folder tls in its data folder, and paste a new line from the pool's page /join.";
+
     private final Function<CoordinatorAddress, AddressProbe> probe;
     private final boolean encrypted;
     private final Executor executor;
@@ -107,7 +110,7 @@ final class ConnectionReporter {
         AddressProbe probeResult = probe.apply(address);
         String message =
                 detach == DetachCause.CERTIFICATE_REJECTED && !probeResult.isProxy()
-                        ? ConnectionDiagnosis.certificateRejected(address)
+                        ? ConnectionDiagnosis.certificateRejected(address) + IF_REMOVED
                         : describe(address, probeResult, reason);
         report(coordinator, outage, message, duration);
     }
