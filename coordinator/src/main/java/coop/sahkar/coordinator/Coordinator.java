@@ -677,6 +677,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     @Override
+    public Optional<Path> responsesFile() {
+        return Optional.of(directory.responses());
+    }
+
+    @Override
     public Optional<CoordinatorPeers> peers() {
         return Optional.of(peers);
     }

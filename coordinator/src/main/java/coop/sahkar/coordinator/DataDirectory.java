@@ -22,8 +22,9 @@ import org.jspecify.annotations.Nullable;
  * A coordinator's data directory, locked by one process at a time. It contains {@code identity}
  * (the owner), {@code log/} (the replicated log), {@code record/} (the public record's sealed
  * segments), {@code ticket-key} (the ticket signing key), {@code waits}, {@code availability} and
- * {@code relay-usage} ({@link SavedNumbers}), {@code prefix-index} (where chats are cached) and
- * {@code surroundings} (the last known Raft address and membership).
+ * {@code relay-usage} ({@link SavedNumbers}), {@code prefix-index} (where chats are cached), {@code
+ * responses.N} (who served them) and {@code surroundings} (the last known Raft address and
+ * membership).
  */
 final class DataDirectory implements AutoCloseable {
     private static final String LOCK_FILE = "lock";
@@ -203,6 +204,10 @@ final class DataDirectory implements AutoCloseable {
 
     Path prefixIndex() {
         return path.resolve("prefix-index");
+    }
+
+    Path responses() {
+        return path.resolve("responses");
     }
 
     Path ticketKey() {

@@ -288,4 +288,9 @@ public interface GatewayPool {
     default Optional<IndexReplicas> indexReplicas() {
         return Optional.empty();
     }
+
+    /** Where the gateway keeps its recent responses' donors; empty without disk state. */
+    default Optional<Path> responsesFile() {
+        return Optional.empty();
+    }
 }

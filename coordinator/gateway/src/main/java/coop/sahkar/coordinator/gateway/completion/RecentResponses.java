@@ -6,15 +6,15 @@ import coop.sahkar.coordinator.gateway.core.FairCache;
 import coop.sahkar.coordinator.gateway.generation.ForwardingListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.HexFormat;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
+import javax.crypto.Mac;
 
 /**
  * The donors of this coordinator's recent responses, so that a caller can report one. It holds no
@@ -23,26 +23,47 @@ import java.util.stream.Stream;
 public final class RecentResponses {
     private static final Duration RETENTION = Duration.ofHours(1);
     private static final int MAX_RESPONSES = 100_000;
+    private static final int HASH_BYTES = 12;
 
     private final GatewayPool pool;
-    private final FairCache<Key, List<String>> donors;
+    private final FairCache<Key, Response> responses;
 
-    /** The id is hashed, because a gRPC caller chooses it and its length. */
-    private record Key(String account, String idHash) {
-        static Key of(Caller caller, String responseId) {
-            return new Key(
-                    caller.account(), Sha256.hexOf(responseId.getBytes(StandardCharsets.UTF_8)));
-        }
-    }
+    private final Optional<ResponseJournal> journal;
+
+    /** Both are hashed: a visitor's account is an address, and a gRPC caller chooses the id. */
+    private record Key(String caller, String response) {}
+
+    private record Response(long atMillis, List<String> donors) {}
 
     RecentResponses(GatewayPool pool) {
         this.pool = pool;
-        this.donors = new FairCache<>(MAX_RESPONSES, RETENTION.toMillis(), pool.time());
+        this.responses = new FairCache<>(MAX_RESPONSES, RETENTION.toMillis(), pool.time());
+        this.journal = pool.responsesFile().map(ResponseJournal::new);
+        journal.ifPresent(file -> file.read(pool.time().unixMillis()).forEach(this::remember));
+    }
+
+    private Key key(Caller caller, String responseId) {
+        Mac mac = pool.dashboard().pseudonymKey().newMac();
+        return new Key(
+                hash(mac, "caller " + caller.account()), hash(mac, "response " + responseId));
+    }
+
+    private static String hash(Mac mac, String text) {
+        byte[] digest = mac.doFinal(text.getBytes(StandardCharsets.UTF_8));
+        return HexFormat.of().formatHex(digest, 0, HASH_BYTES);
+    }
+
+    private void remember(ResponseJournal.Entry entry) {
+        responses.put(
+                entry.caller(),
+                new Key(entry.caller(), entry.response()),
+                new Response(entry.atMillis(), entry.donors()),
+                1);
     }
 
     /** Wraps a listener to record the donors of every route of a response. */
     public GenerationListener track(Caller caller, String responseId, GenerationListener listener) {
-        Key key = Key.of(caller, responseId);
+        Key key = key(caller, responseId);
         return new ForwardingListener(listener) {
             @Override
             public void onEvent(GenerationEvent event) {
@@ -64,18 +85,28 @@ public final class RecentResponses {
                         .map(pool.standings()::donor)
                         .toList();
         synchronized (this) {
-            List<String> earlier = Objects.requireNonNullElse(donors.find(key), List.of());
+            List<String> earlier = donorsOf(key).orElse(List.of());
             List<String> all =
                     Stream.concat(earlier.stream(), added.stream())
                             .distinct()
                             .limit(Limits.MAX_STAGES)
                             .toList();
-            donors.put(key.account(), key, all, 1);
+            var entry =
+                    new ResponseJournal.Entry(
+                            pool.time().unixMillis(), key.caller(), key.response(), all);
+            remember(entry);
+            journal.ifPresent(file -> file.append(entry));
         }
     }
 
     /** Returns the donors of one of the caller's responses; empty if it is not known here. */
     public Optional<List<String>> donorsOf(Caller caller, String responseId) {
-        return Optional.ofNullable(donors.find(Key.of(caller, responseId)));
+        return donorsOf(key(caller, responseId));
+    }
+
+    private Optional<List<String>> donorsOf(Key key) {
+        return Optional.ofNullable(responses.find(key))
+                .filter(found -> pool.time().unixMillis() - found.atMillis() < RETENTION.toMillis())
+                .map(Response::donors);
     }
 }
