@@ -94,9 +94,10 @@ public final class RecordService extends PublicRecordGrpc.PublicRecordImplBase {
                                             end,
                                             request.getNewest(),
                                             request.getSkipPostings()
-                                                    ? Set.of("posting")
-                                                    : Set.of())
-                                    : RecordPage.from(reader, start, limit, Set.of());
+                                                    ? new RecordPage.Kinds(
+                                                            Set.of(), Set.of("posting"))
+                                                    : RecordPage.Kinds.ALL)
+                                    : RecordPage.from(reader, start, limit, RecordPage.Kinds.ALL);
                     return GetEntriesResponse.newBuilder()
                             .addAllEntries(page.entries().values())
                             .addAllIndexes(page.entries().keySet())

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 
 /**
  * A bounded selection of the record's entries.
@@ -23,25 +24,38 @@ public record RecordPage(SortedMap<Integer, String> entries, int start, int end)
     public static final int MAX_SCANNED_BYTES = 32 * 1024 * 1024;
 
     /**
-     * Selects up to {@code limit} entries from {@code start}, without those of the skipped types.
+     * The entries that a page holds, by their types or their actions.
+     *
+     * @param only empty for all
      */
-    public static RecordPage from(
-            RecordReader record, long start, int limit, Set<String> skippedTypes) {
-        return scan(record, Math.clamp(start, 0, record.size()), 1, limit, skippedTypes);
+    public record Kinds(Set<String> only, Set<String> skipped) {
+        public static final Kinds ALL = new Kinds(Set.of(), Set.of());
+
+        /** Every entry starts with its type, and a text in it has no bare quotes. */
+        private static Predicate<String> matcher(Set<String> kinds) {
+            List<String> types = kinds.stream().map("{\"type\":\"%s\""::formatted).toList();
+            List<String> actions = kinds.stream().map("\"action\":\"%s\""::formatted).toList();
+            return entry ->
+                    types.stream().anyMatch(entry::startsWith)
+                            || actions.stream().anyMatch(entry::contains);
+        }
+    }
+
+    /** Selects up to {@code limit} entries from {@code start}. */
+    public static RecordPage from(RecordReader record, long start, int limit, Kinds kinds) {
+        return scan(record, Math.clamp(start, 0, record.size()), 1, limit, kinds);
     }
 
     /** Selects the newest entries below the index {@code end}. */
-    public static RecordPage before(
-            RecordReader record, long end, int limit, Set<String> skippedTypes) {
-        return scan(record, Math.clamp(end, 0, record.size()) - 1, -1, limit, skippedTypes);
+    public static RecordPage before(RecordReader record, long end, int limit, Kinds kinds) {
+        return scan(record, Math.clamp(end, 0, record.size()) - 1, -1, limit, kinds);
     }
 
     /** A page ends before a missing segment, and fails only if it would start with one. */
     private static RecordPage scan(
-            RecordReader record, int first, int step, int limit, Set<String> skippedTypes) {
-        // Every entry starts with its type.
-        List<String> prefixes =
-                skippedTypes.stream().map(type -> "{\"type\":\"" + type + "\"").toList();
+            RecordReader record, int first, int step, int limit, Kinds kinds) {
+        Predicate<String> skipped = Kinds.matcher(kinds.skipped());
+        Predicate<String> wanted = kinds.only().isEmpty() ? _ -> true : Kinds.matcher(kinds.only());
         SortedMap<Integer, String> entries = new TreeMap<>();
         long bytes = 0;
         long scanned = 0;
@@ -60,7 +74,7 @@ public record RecordPage(SortedMap<Integer, String> entries, int start, int end)
                 break;
             }
             scanned += entry.length();
-            if (prefixes.stream().noneMatch(entry::startsWith)) {
+            if (wanted.test(entry) && !skipped.test(entry)) {
                 bytes += entry.getBytes(StandardCharsets.UTF_8).length;
                 if (bytes > MAX_BYTES && !entries.isEmpty()) {
                     break;

@@ -9,7 +9,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
-import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -111,9 +110,9 @@ class RecordReaderTest {
         files.remove(sealed.segments().getLast());
         RecordReader reader = new RecordReader(sealed, source);
 
-        assertThat(RecordPage.from(reader, 0, 30, Set.of()).end()).isEqualTo(10);
-        assertThat(RecordPage.before(reader, 30, 30, Set.of()).start()).isEqualTo(20);
-        assertThatThrownBy(() -> RecordPage.from(reader, 10, 30, Set.of()))
+        assertThat(RecordPage.from(reader, 0, 30, RecordPage.Kinds.ALL).end()).isEqualTo(10);
+        assertThat(RecordPage.before(reader, 30, 30, RecordPage.Kinds.ALL).start()).isEqualTo(20);
+        assertThatThrownBy(() -> RecordPage.from(reader, 10, 30, RecordPage.Kinds.ALL))
                 .hasMessageStartingWith("entries 10 to 19 of the public record are missing");
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import com.google.common.base.Splitter;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
@@ -23,7 +24,7 @@ public final class RecordRoute {
     public static final String PATH = "/v1/record";
 
     private static final int DEFAULT_LIMIT = 50;
-    private static final int MAX_SKIPPED_TYPES = 16;
+    private static final int MAX_KINDS = 16;
 
     private final GatewayPool pool;
 
@@ -44,14 +45,14 @@ public final class RecordRoute {
         int limit =
                 Math.clamp(
                         number(request, "limit").orElse(DEFAULT_LIMIT), 0, RecordPage.MAX_ENTRIES);
-        Set<String> skipped = skippedTypes(request);
+        var kinds = new RecordPage.Kinds(kinds(request, "only"), kinds(request, "skip"));
         AccountService accounts = pool.accessControl().accounts();
         MerkleLog record = accounts.localState().governance().record();
         RecordReader reader = new RecordReader(record, accounts.segments());
         RecordPage page =
                 from.isPresent()
-                        ? RecordPage.from(reader, from.getAsLong(), limit, skipped)
-                        : RecordPage.before(reader, before.orElse(record.size()), limit, skipped);
+                        ? RecordPage.from(reader, from.getAsLong(), limit, kinds)
+                        : RecordPage.before(reader, before.orElse(record.size()), limit, kinds);
         List<IndexedEntry> entries =
                 page.entries().entrySet().stream()
                         .map(entry -> new IndexedEntry(entry.getKey(), entry.getValue()))
@@ -76,15 +77,17 @@ public final class RecordRoute {
         return text == null ? OptionalLong.empty() : OptionalLong.of(Long.parseLong(text));
     }
 
-    private static Set<String> skippedTypes(AdminRequest request) {
+    private static Set<String> kinds(AdminRequest request, String name) {
         List<String> types =
-                List.of(request.context().queryParams().get("skip", "").split(",", -1));
-        if (types.size() > MAX_SKIPPED_TYPES
+                Splitter.on(',')
+                        .omitEmptyStrings()
+                        .splitToList(request.context().queryParams().get(name, ""));
+        if (types.size() > MAX_KINDS
                 || !types.stream().allMatch(type -> type.matches("[a-z_]{0,32}"))) {
             throw new InvalidRequestException(
-                    "skip",
-                    "'skip' lists up to %d entry types, such as posting,ballot."
-                            .formatted(MAX_SKIPPED_TYPES));
+                    name,
+                    "'%s' lists up to %d entry types or actions, such as posting,sign_up."
+                            .formatted(name, MAX_KINDS));
         }
         return Set.copyOf(types);
     }
