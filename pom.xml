@@ -99,6 +99,7 @@
         <micrometer.version>1.18.1</micrometer.version>
         <opentelemetry.version>1.69.1</opentelemetry.version>
         <guava.version>33.8.0-jre</guava.version>
+        <icu4j.version>79.1</icu4j.version>
         <slf4j.version>2.0.20</slf4j.version>
         <logback.version>1.6.10</logback.version>
         <llama.version>4.2.0</llama.version>
@@ -234,6 +235,11 @@
                 <groupId>com.google.guava</groupId>
                 <artifactId>guava</artifactId>
                 <version>${guava.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.ibm.icu</groupId>
+                <artifactId>icu4j</artifactId>
+                <version>${icu4j.version}</version>
             </dependency>
             <dependency>
                 <groupId>com.google.protobuf</groupId>

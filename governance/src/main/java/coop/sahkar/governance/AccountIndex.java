@@ -14,7 +14,7 @@ import java.util.stream.Stream;
  * The secondary indexes of an {@link AccountRegistry}, so that a sign-up in an open pool need not
  * read every account and key. Derived from them, and never stored. Immutable.
  *
- * @param accountIds by folded name and name
+ * @param accountIds by {@link #skeleton} and name
  * @param keyHashes by key id
  * @param keyHashesByAccount by account id and key hash
  * @param keyHashesByServer by each entry of an active key's {@code served_by} list, and key hash
@@ -36,13 +36,21 @@ public record AccountIndex(
         return name.toLowerCase(Locale.ROOT).replace(".", "").replace("_", "").replace("-", "");
     }
 
-    Optional<String> accountId(String name) {
-        return Optional.ofNullable(accountIds.get(fold(name) + SEPARATOR + name));
+    /**
+     * Returns a {@link #fold folded} name with one spelling for the ASCII characters that look
+     * alike. The state machine depends on it, so a change needs a feature level.
+     */
+    public static String skeleton(String name) {
+        return fold(name).replace('0', 'o').replace('1', 'l').replace("m", "rn").replace("w", "vv");
     }
 
-    /** True if an account has this name, or one that looks alike. */
-    public boolean hasSimilarName(String name) {
-        return !range(accountIds, fold(name)).isEmpty();
+    Optional<String> accountId(String name) {
+        return Optional.ofNullable(accountIds.get(skeleton(name) + SEPARATOR + name));
+    }
+
+    /** Returns the ids of the accounts whose names have the {@link #skeleton} of this one. */
+    public Collection<String> idsResembling(String name) {
+        return range(accountIds, skeleton(name));
     }
 
     /** True if the {@code served_by} list of an active key has this name. */
@@ -64,7 +72,7 @@ public record AccountIndex(
                         accountIds,
                         removed,
                         added,
-                        account -> Stream.of(fold(account.name()) + SEPARATOR + account.name()),
+                        account -> Stream.of(skeleton(account.name()) + SEPARATOR + account.name()),
                         Account::id),
                 keyHashes,
                 keyHashesByAccount,

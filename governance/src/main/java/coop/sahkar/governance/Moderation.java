@@ -3,8 +3,10 @@ package coop.sahkar.governance;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * The operators' measures against abuse, and the users' reports. Immutable.
@@ -20,6 +22,10 @@ public record Moderation(
         List<Report> reports) {
     public static final Moderation NONE =
             new Moderation("", Lockdown.NONE, new TreeMap<>(), List.of());
+
+    public static final String NETWORK_PREFIX = "net-";
+
+    private static final int ID_DIGITS = 12;
 
     /**
      * Pauses guests' sign-up, and suspends visitors and the newest guests and guests' machines.
@@ -40,7 +46,7 @@ public record Moderation(
     }
 
     /**
-     * A network from which no visitor or guest is served.
+     * A network from which no visitor is served, and no guest who joined after the block began.
      *
      * @param hash a keyed hash of the network, as 64 hex digits
      * @param prefixBits the length of its prefix; 0 for the network from which an account signed up
@@ -55,8 +61,6 @@ public record Moderation(
             String reason,
             long atMillis,
             long untilMillis) {
-        private static final int ID_DIGITS = 12;
-
         public String id() {
             return "blk-" + hash.substring(0, ID_DIGITS);
         }
@@ -67,7 +71,8 @@ public record Moderation(
      *
      * @param id a keyed hash of the reporter and the response's id
      * @param reporter a keyed hash of the reporter
-     * @param donors the owners of the workers that took part: account ids, or {@code worker/ID}
+     * @param donors the owners of the workers that took part: account ids, {@code worker/ID}, or a
+     *     {@link DeletedDonor#text}
      * @param atMillis Unix time
      */
     public record Report(
@@ -91,9 +96,42 @@ public record Moderation(
         }
     }
 
+    /** What the reports keep of a donor whose account is deleted. */
+    public record DeletedDonor(String name, String networkHash) {
+        private static final String PREFIX = "deleted/";
+
+        public static Optional<DeletedDonor> parse(String donor) {
+            int last = donor.lastIndexOf('/');
+            return donor.startsWith(PREFIX)
+                    ? Optional.of(
+                            new DeletedDonor(
+                                    donor.substring(PREFIX.length(), last),
+                                    donor.substring(last + 1)))
+                    : Optional.empty();
+        }
+
+        /** Its form in {@link Report#donors}. */
+        public String text() {
+            return PREFIX + name + "/" + networkHash;
+        }
+    }
+
     public Moderation {
         blocks = Collections.unmodifiableSortedMap(blocks);
         reports = List.copyOf(reports);
+    }
+
+    /** Returns the id of a sign-up network; empty if its hash is. */
+    public static Optional<String> networkId(String hash) {
+        return hash.length() < ID_DIGITS
+                ? Optional.empty()
+                : Optional.of(NETWORK_PREFIX + hash.substring(0, ID_DIGITS));
+    }
+
+    public Stream<DeletedDonor> deletedDonors() {
+        return reports.stream()
+                .flatMap(report -> report.donors().stream())
+                .flatMap(donor -> DeletedDonor.parse(donor).stream());
     }
 
     public Moderation withNotice(String text) {

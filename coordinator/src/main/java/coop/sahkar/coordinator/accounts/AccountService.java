@@ -20,6 +20,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
@@ -161,21 +162,27 @@ public final class AccountService extends AdminServiceBase {
         Optional<Role> requestedRole =
                 role.isEmpty() ? Optional.empty() : Optional.of(parseRole(role));
         boolean existed = isOwn || hasHolder(name);
-        Account account = ensureAccount(caller, name, requestedRole, tier);
-        Role keyRole = requestedRole.orElse(caller.isOperator() ? account.role() : caller.role());
         String secret = ApiKeyFormat.generate(random);
-        ApiKey key =
-                new ApiKey(
-                        "key-" + randomId(),
-                        ApiKeyFormat.hash(secret),
-                        account.id(),
-                        label,
-                        unixMillis.getAsLong(),
-                        0,
-                        Optional.of(keyRole),
-                        existed ? issuer(caller, account) : "",
-                        owners,
-                        issuers(caller, account));
+        String keyId = "key-" + randomId();
+        Function<Account, ApiKey> keyFor =
+                account ->
+                        new ApiKey(
+                                keyId,
+                                ApiKeyFormat.hash(secret),
+                                account.id(),
+                                label,
+                                unixMillis.getAsLong(),
+                                0,
+                                requestedRole.or(() ->
+                                        Optional.of(
+                                                caller.isOperator()
+                                                        ? account.role()
+                                                        : caller.role())),
+                                existed ? issuer(caller, account) : "",
+                                owners,
+                                issuers(caller, account));
+        Account account = ensureAccount(caller, name, requestedRole, tier, keyFor);
+        ApiKey key = keyFor.apply(account);
         act(caller, new AddKey(key));
         return new CreatedKey(secret, listing(key, account));
     }
@@ -215,8 +222,14 @@ public final class AccountService extends AdminServiceBase {
      * are preserved, even under concurrent changes.
      *
      * @param role the role of a new account
+     * @param keyFor returns the account's new key; nothing changes if that would be refused
      */
-    private Account ensureAccount(Caller caller, String name, Optional<Role> role, String tier) {
+    private Account ensureAccount(
+            Caller caller,
+            String name,
+            Optional<Role> role,
+            String tier,
+            Function<Account, ApiKey> keyFor) {
         Account callerAccount = accounts().accounts().get(caller.account());
         if (name.isEmpty() && callerAccount == null) {
             throw new RefusedException(
@@ -233,6 +246,8 @@ public final class AccountService extends AdminServiceBase {
                             initialRole,
                             tier,
                             unixMillis.getAsLong());
+            Account changed = change.applyTo(log.latest().accounts().findByName(accountName));
+            rehearse(caller, List.of(change, new AddKey(keyFor.apply(changed))));
             act(caller, change);
         }
         return accounts()

@@ -25,6 +25,12 @@ final class AddressBlocks {
      */
     private static final int MIN_PREFIX_BITS = 8;
 
+    /** The length of most homes' IPv6 prefixes. */
+    static final int HOME_BITS = 56;
+
+    /** The length of the largest homes' prefixes, which carriers also share among many phones. */
+    static final int SITE_BITS = 48;
+
     private final LongSupplier unixMillis;
     private volatile Lengths lengths = new Lengths(Moderation.NONE, List.of());
 
@@ -35,9 +41,13 @@ final class AddressBlocks {
         this.unixMillis = unixMillis;
     }
 
-    /** Returns the message for a visitor or guest at a blocked address. */
+    /**
+     * Returns the message for a visitor or guest at a blocked address.
+     *
+     * @param joinedAtMillis the Unix time of a guest's sign-up; a later block spares the guest
+     */
     @SuppressWarnings("ReferenceEquality")
-    Optional<String> refusal(PoolState state, InetAddress address) {
+    Optional<String> refusal(PoolState state, InetAddress address, long joinedAtMillis) {
         Moderation moderation = state.accounts().moderation();
         Lengths known = lengths;
         if (known.moderation() != moderation) {
@@ -51,17 +61,31 @@ final class AddressBlocks {
             lengths = known;
         }
         return known.bits().stream()
-                .map(bits ->
-                        bits == 0 ? signupHash(state, address) : hash(state, cidr(address, bits)))
+                .flatMap(bits ->
+                        bits == 0
+                                ? signupHashes(state, address).stream()
+                                : Stream.of(hash(state, cidr(address, bits))))
                 .flatMap(hash -> Stream.ofNullable(moderation.blocks().get(hash)))
                 .filter(block -> unixMillis.getAsLong() < block.untilMillis())
+                .filter(block -> joinedAtMillis > block.atMillis())
                 .max(Comparator.comparingLong(AddressBlock::untilMillis))
                 .map(block -> Suspensions.ofBlock(state.accounts(), block));
     }
 
-    /** Returns what an account stores of the network from which it signed up. */
-    static String signupHash(PoolState state, InetAddress address) {
-        return hash(state, "sign-up " + ApiKeyAuthenticator.network(address));
+    /** Returns the address, or the IPv6 network of this length around it. */
+    static String network(InetAddress address, int ipv6Bits) {
+        return address instanceof Inet6Address ? cidr(address, ipv6Bits) : address.getHostAddress();
+    }
+
+    /**
+     * Returns what an account stores of the network from which it signs up, and then what older
+     * accounts and blocks have stored.
+     */
+    static List<String> signupHashes(PoolState state, InetAddress address) {
+        return Stream.of(network(address, HOME_BITS), ApiKeyAuthenticator.network(address))
+                .distinct()
+                .map(network -> hash(state, "sign-up " + network))
+                .toList();
     }
 
     /**

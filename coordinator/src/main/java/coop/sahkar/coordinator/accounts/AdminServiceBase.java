@@ -1,11 +1,15 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.PolicySettings;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -63,6 +67,23 @@ public abstract sealed class AdminServiceBase
     /** Proposes a command in the caller's name, for the public record. */
     final void act(Caller caller, Command command) {
         propose(caller.actor(unixMillis.getAsLong()).attribute(command, log.state()));
+    }
+
+    /**
+     * Throws if one of the commands would be refused now, so that a request of several commands
+     * does not stop halfway.
+     */
+    final void rehearse(Caller caller, List<Command> commands) {
+        PoolState state = log.latest();
+        long now = unixMillis.getAsLong();
+        for (int i = 0; i < commands.size(); i++) {
+            Command command = caller.actor(now).attribute(commands.get(i), state);
+            Outcome outcome =
+                    Transition.apply(
+                            state, new LoggedCommand(new CommandId(-1, i), command, 0, now));
+            throwIfRefused(Optional.ofNullable(outcome.refusal()));
+            state = outcome.state();
+        }
     }
 
     /**

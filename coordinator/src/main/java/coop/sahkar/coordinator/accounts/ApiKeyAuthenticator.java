@@ -166,7 +166,7 @@ public final class ApiKeyAuthenticator {
         Caller checked =
                 caller.withSuspension(
                         Suspensions.ofLockdown(state.accounts(), joinedAtMillis)
-                                .or(() -> blocks.refusal(state, address))
+                                .or(() -> blocks.refusal(state, address, joinedAtMillis))
                                 .orElse(""));
         return new Result.Accepted(
                 state.accounts().access().guests().needConsent() && caller.servedBy().isEmpty()

@@ -10,7 +10,6 @@ import coop.sahkar.coordinator.state.rules.ModerationRules;
 import coop.sahkar.governance.Moderation.AddressBlock;
 import coop.sahkar.governance.Moderation.Lockdown;
 import coop.sahkar.governance.Moderation.Report;
-import coop.sahkar.governance.ledger.AccountName;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -39,7 +38,7 @@ public final class ModerationService extends AdminServiceBase {
     /**
      * The reports of the responses in which one donor's workers took part.
      *
-     * @param donor an account's id, or {@code worker/ID}
+     * @param donor as in {@link Report#donors}
      */
     public record DonorReports(String donor, List<Report> reports) {
         /** One person's many reports count once here. */
@@ -82,7 +81,7 @@ public final class ModerationService extends AdminServiceBase {
     }
 
     /**
-     * Blocks the visitors and guests of a network.
+     * Blocks the visitors and new guests of a network, and returns its block, which may end later.
      *
      * @throws IllegalArgumentException if it is no IP address or network
      */
@@ -92,7 +91,7 @@ public final class ModerationService extends AdminServiceBase {
                 AddressBlocks.parse(
                         log.state(), network, oneLine(reason), now, now + duration.toMillis());
         act(caller, new Command.BlockAddress(block));
-        return block;
+        return log.state().accounts().moderation().blocks().getOrDefault(block.hash(), block);
     }
 
     public void unblock(Caller caller, String id) {
@@ -138,10 +137,7 @@ public final class ModerationService extends AdminServiceBase {
         return AddressBlocks.hash(log.state(), text).substring(0, HASH_DIGITS);
     }
 
-    /**
-     * Groups the current reports by donor, those with the most reporters first. Deleted accounts
-     * are left out.
-     */
+    /** Groups the current reports by donor, those with the most reporters first. */
     public List<DonorReports> reportsByDonor(PoolState state) {
         SortedMap<String, List<Report>> byDonor = new TreeMap<>();
         for (Report report : state.accounts().moderation().reports()) {
@@ -151,10 +147,6 @@ public final class ModerationService extends AdminServiceBase {
                                 byDonor.computeIfAbsent(donor, _ -> new ArrayList<>()).add(report));
             }
         }
-        byDonor.keySet()
-                .removeIf(donor ->
-                        !donor.startsWith(AccountName.WORKER_PREFIX)
-                                && !state.accounts().accounts().containsKey(donor));
         return byDonor.entrySet().stream()
                 .map(donor -> new DonorReports(donor.getKey(), donor.getValue()))
                 .sorted(Comparator.comparingLong(DonorReports::reporters).reversed())

@@ -7,29 +7,30 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.governance.Account;
-import coop.sahkar.governance.AccountRegistry;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Collectors;
 
 /**
  * Changes the tiers of accounts, and suspends, admits and deletes them. Throws and blocks like
  * {@link AccountService}.
  */
 public final class PeopleService extends AdminServiceBase {
-    /** Larger groups are selected by their invitation or their age. */
+    /** Larger groups are selected by a filter. It also limits a change of tiers. */
     public static final int MAX_NAMES = 1000;
 
     /** The accounts that an action applies to. */
     public sealed interface Selection {
-        /** Accounts by name or id. */
+        /** Accounts by name or id; the action is refused unless it is valid for each. */
         record Named(List<String> names) implements Selection {}
 
-        /** The accounts that an invitation has created. */
-        record Invited(String invitationId) implements Selection {}
-
-        /** The guests who signed up at or after a Unix time. */
-        record GuestsSince(long millis) implements Selection {}
+        /**
+         * The matching accounts to which the action {@linkplain PeopleDirectory#applies applies}.
+         */
+        record Matching(PeopleFilter filter) implements Selection {}
     }
 
     public PeopleService(AccountService accounts) {
@@ -37,12 +38,19 @@ public final class PeopleService extends AdminServiceBase {
     }
 
     /** Moves accounts to a tier, and returns them. */
-    public List<Account> changeTier(Caller caller, Selection.Named selection, String tier) {
+    public List<Account> changeTier(Caller caller, Selection selection, String tier) {
         if (tier.isBlank()) {
             throw new RefusedException(
                     Reason.INVALID, "Name the tier; 'sahkar policy' lists them.");
         }
-        List<Account> accounts = select(log.latest(), selection);
+        List<Account> accounts = select(log.latest(), selection, Optional.empty());
+        if (accounts.size() > MAX_NAMES) {
+            throw new RefusedException(
+                    Reason.INVALID,
+                    "At most %d accounts change their tier at once, and %d are selected."
+                            .formatted(MAX_NAMES, accounts.size()));
+        }
+        // What refuses one of these commands refuses the first that changes anything.
         for (Account account : accounts) {
             act(
                     caller,
@@ -58,34 +66,37 @@ public final class PeopleService extends AdminServiceBase {
 
     /**
      * Applies an action to all selected accounts or to none, and returns them. Suspending or
-     * deleting the accounts of an invitation revokes it first.
+     * deleting the accounts of an invitation revokes it too.
      *
      * @param reason for a suspension, what the accounts' holders read
      * @param block how long the networks that they signed up from are blocked; zero for no block
      */
     public List<Account> manage(
             Caller caller, Kind action, Selection selection, String reason, Duration block) {
-        boolean removes = action == Kind.SUSPEND || action == Kind.DELETE;
         String text = ModerationService.oneLine(reason);
         if (action == Kind.SUSPEND && text.isEmpty()) {
             throw new RefusedException(
                     Reason.INVALID,
                     "Give a reason for the suspension, which those affected will read.");
         }
-        if (!removes && !block.isZero()) {
+        if (action != Kind.SUSPEND && action != Kind.DELETE && !block.isZero()) {
             throw new RefusedException(
                     Reason.INVALID, "Only a suspension or a deletion blocks addresses.");
         }
-        if (removes
-                && selection instanceof Selection.Invited(String id)
-                && log.latest().accounts().findInvitation(id).isPresent()) {
-            act(caller, new Command.RevokeInvitation(id));
+        PoolState state = log.latest();
+        List<Account> accounts = select(state, selection, Optional.of(action));
+        if (action == Kind.REINSTATE && selection instanceof Selection.Matching) {
+            requireOneReason(accounts);
         }
-        List<Account> accounts = select(log.latest(), selection);
+        List<Command> commands = new ArrayList<>();
+        if (selection instanceof Selection.Matching(var filter)
+                && filter.revokesInvitation(action)
+                && state.accounts().findInvitation(filter.invitation()).isPresent()) {
+            commands.add(new Command.RevokeInvitation(filter.invitation()));
+        }
         long now = unixMillis.getAsLong();
         if (!accounts.isEmpty()) {
-            act(
-                    caller,
+            commands.add(
                     new ManageAccounts(
                             action,
                             accounts.stream().map(Account::id).toList(),
@@ -93,7 +104,26 @@ public final class PeopleService extends AdminServiceBase {
                             block.isZero() ? 0 : now + block.toMillis(),
                             now));
         }
+        rehearse(caller, commands);
+        commands.forEach(command -> act(caller, command));
         return accounts;
+    }
+
+    /** Ending the suspension of a group must not end one that an account has for itself. */
+    private static void requireOneReason(List<Account> accounts) {
+        List<Account> fewest =
+                accounts.stream()
+                        .collect(Collectors.groupingBy(Account::suspension))
+                        .values()
+                        .stream()
+                        .min(Comparator.comparingInt(List::size))
+                        .orElse(accounts);
+        if (fewest.size() < accounts.size()) {
+            throw new RefusedException(
+                    Reason.INVALID,
+                    "These accounts are suspended for different reasons, such as %s for \"%s\". Name the accounts, or make exceptions until one reason is left."
+                            .formatted(fewest.getFirst().name(), fewest.getFirst().suspension()));
+        }
     }
 
     /** Deletes the caller's own account. */
@@ -109,50 +139,34 @@ public final class PeopleService extends AdminServiceBase {
                         Kind.DELETE, List.of(caller.account()), "", 0, unixMillis.getAsLong()));
     }
 
-    private static List<Account> select(PoolState state, Selection selection) {
+    private List<Account> select(PoolState state, Selection selection, Optional<Kind> action) {
+        PeopleDirectory directory = new PeopleDirectory(state, unixMillis.getAsLong());
         return switch (selection) {
-            case Selection.Named(var names) -> named(state.accounts(), names);
-            case Selection.Invited(String id) -> invited(state.accounts(), id);
-            case Selection.GuestsSince(long millis) ->
-                    state.guests().stream()
-                            .filter(guest -> guest.createdAtMillis() >= millis)
-                            .toList();
+            case Selection.Named(var names) -> {
+                if (names.isEmpty() || names.size() > MAX_NAMES) {
+                    throw new RefusedException(
+                            Reason.INVALID, "Name 1 to %d accounts.".formatted(MAX_NAMES));
+                }
+                yield directory.named(names);
+            }
+            case Selection.Matching(var filter) -> {
+                requireInvitation(state, filter.invitation());
+                yield directory.find(filter).stream()
+                        .filter(one -> action.isEmpty() || directory.applies(action.get(), one))
+                        .toList();
+            }
         };
     }
 
-    private static List<Account> named(AccountRegistry registry, List<String> names) {
-        if (names.isEmpty() || names.size() > MAX_NAMES) {
-            throw new RefusedException(
-                    Reason.INVALID, "Name 1 to %d accounts.".formatted(MAX_NAMES));
-        }
-        return names.stream()
-                .map(String::strip)
-                .map(name ->
-                        registry.findByRecordName(name)
-                                .or(() -> registry.findByName(AccountNames.normalize(name)))
-                                .orElseThrow(() -> unknown(name)))
-                .distinct()
-                .toList();
-    }
-
-    private static RefusedException unknown(String name) {
-        return new RefusedException(
-                Reason.INVALID,
-                "No account is called %s; 'sahkar people' lists them."
-                        .formatted(name.matches(Account.NAME_REGEX) ? name : "that"));
-    }
-
-    private static List<Account> invited(AccountRegistry registry, String id) {
-        List<Account> accounts =
-                registry.accounts().values().stream()
-                        .filter(account ->
-                                !id.isEmpty() && account.guest().invitationId().equals(id))
-                        .toList();
-        if (accounts.isEmpty() && registry.findInvitation(id).isEmpty()) {
+    /** An invitation that the pool has dropped is still known by its accounts. */
+    private static void requireInvitation(PoolState state, String id) {
+        if (!id.isEmpty()
+                && state.accounts().findInvitation(id).isEmpty()
+                && state.accounts().accounts().values().stream()
+                        .noneMatch(account -> account.guest().invitationId().equals(id))) {
             throw new RefusedException(
                     Reason.INVALID,
                     "There is no such invitation; 'sahkar invite list' shows the ids.");
         }
-        return accounts;
     }
 }

@@ -1,6 +1,9 @@
 package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.rules.SignupRules;
+import coop.sahkar.governance.AccountIndex;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
@@ -28,11 +31,28 @@ public final class ProfileService extends AdminServiceBase {
      * Sets or replaces a field of the caller's profile. A blank text removes one that is not dated.
      */
     public void set(Caller caller, Field field, String text) {
+        if (field == Field.PUBLIC_NAME && !text.isBlank() && canPassForAnother(caller, text)) {
+            throw new AccountService.RefusedException(
+                    AccountService.Reason.INVALID,
+                    "That name is reserved, or another account has one like it; choose a different one.");
+        }
         change(
                 caller,
                 field,
                 ModerationService.oneLine(text),
                 field.isDated() ? unixMillis.getAsLong() : 0);
+    }
+
+    private boolean canPassForAnother(Caller caller, String name) {
+        AccountRegistry registry = log.latest().accounts();
+        return AccountNames.resemblesPublicName(registry, name, caller.account())
+                || AccountNames.readings(name).stream()
+                        .anyMatch(reading ->
+                                SignupRules.reservedNames(caller.isOperator())
+                                                .map(AccountIndex::skeleton)
+                                                .anyMatch(reading::equals)
+                                        || registry.index().idsResembling(reading).stream()
+                                                .anyMatch(id -> !id.equals(caller.account())));
     }
 
     public void remove(Caller caller, Field field) {

@@ -31,11 +31,15 @@ public final class SignupService extends AdminServiceBase {
      */
     public static final int MAX_FAILURES_PER_HOUR = 30;
 
-    /** The limit per address and hour on sign-ups without an invitation. */
+    /** The limit per address or IPv6 /56, and per hour, on sign-ups without an invitation. */
     public static final int MAX_GUESTS_PER_HOUR = 5;
+
+    /** The same limit per IPv6 /48. */
+    static final int MAX_GUESTS_PER_SITE = 20;
 
     private final AttemptLimiter failures;
     private final AttemptLimiter guests;
+    private final AttemptLimiter sites;
     private final AttemptLimiter recoveries;
     private final AddressBlocks blocks;
 
@@ -82,6 +86,12 @@ public final class SignupService extends AdminServiceBase {
                         hour,
                         "sign-ups from this address",
                         time::monotonicMillis);
+        sites =
+                new AttemptLimiter(
+                        MAX_GUESTS_PER_SITE,
+                        hour,
+                        "sign-ups from this network",
+                        time::monotonicMillis);
         recoveries =
                 new AttemptLimiter(
                         MAX_GUESTS_PER_HOUR,
@@ -94,7 +104,7 @@ public final class SignupService extends AdminServiceBase {
     /** Describes a working invitation without using it. */
     public InvitationService.Listing check(String secret, InetAddress address) {
         String hash = hash(secret);
-        AccountRegistry registry = stateFor(hash, ApiKeyAuthenticator.network(address)).accounts();
+        AccountRegistry registry = stateFor(hash, home(address)).accounts();
         long now = unixMillis.getAsLong();
         SignupRules.checkInvitation(registry, hash, now).ifPresent(SignupService::fail);
         Invitation invitation = Objects.requireNonNull(registry.invitations().get(hash));
@@ -109,7 +119,7 @@ public final class SignupService extends AdminServiceBase {
      * @param signingKey the public key with which a new member will sign ballots; may be empty
      */
     public SignedUp signUp(String name, String secret, String signingKey, InetAddress address) {
-        String network = ApiKeyAuthenticator.network(address);
+        String network = home(address);
         boolean invited = !secret.isBlank();
         String key = ApiKeyFormat.generate(random);
         String invitationHash = invited ? hash(secret) : "";
@@ -130,11 +140,18 @@ public final class SignupService extends AdminServiceBase {
                         Optional.of(signingKey)
                                 .filter(text -> !text.isEmpty())
                                 .map(SigningKey::new),
-                        guest ? AddressBlocks.signupHash(state, address) : "",
+                        guest ? AddressBlocks.signupHashes(state, address).getFirst() : "",
                         guest ? GuestRecoveryCode.hash(code) : "");
         Optional<SignupProblem> problem = SignupRules.validate(state, command);
-        if (!invited) {
-            (problem.isPresent() ? failures : guests).acquire(network);
+        if (problem.isEmpty()
+                && AccountNames.resemblesPublicName(state.accounts(), command.name(), "")) {
+            problem = Optional.of(SignupProblem.NAME_TAKEN);
+        }
+        if (!invited && problem.isPresent()) {
+            failures.acquire(network);
+        } else if (!invited) {
+            guests.acquire(network);
+            sites.acquire(AddressBlocks.network(address, AddressBlocks.SITE_BITS));
         }
         problem.ifPresent(SignupService::fail);
         log.propose(command).ifPresent(SignupService::failWith);
@@ -144,12 +161,16 @@ public final class SignupService extends AdminServiceBase {
                 code);
     }
 
+    private static String home(InetAddress address) {
+        return AddressBlocks.network(address, AddressBlocks.HOME_BITS);
+    }
+
     private void requireAccess(PoolState state, long joinedAtMillis, InetAddress address) {
         Suspensions.ofLockdown(state.accounts(), joinedAtMillis)
                 .ifPresent(message -> {
                     throw new SignupException(SignupProblem.SIGNUP_PAUSED, message);
                 });
-        blocks.refusal(state, address)
+        blocks.refusal(state, address, joinedAtMillis)
                 .ifPresent(message -> {
                     throw new SignupException(SignupProblem.ADDRESS_BLOCKED, message);
                 });
@@ -157,10 +178,10 @@ public final class SignupService extends AdminServiceBase {
 
     /**
      * Gives the holder of a guest's recovery code a new code, and an API key that replaces all
-     * others.
+     * others. The code also works after the guest's admission.
      */
     public SignedUp recover(String typedCode, InetAddress address) {
-        failures.acquire(ApiKeyAuthenticator.network(address));
+        failures.acquire(home(address));
         PoolState state = log.latest();
         String oldHash = GuestRecoveryCode.hash(typedCode);
         Account account =
@@ -177,7 +198,9 @@ public final class SignupService extends AdminServiceBase {
                     SignupProblem.ACCOUNT_SUSPENDED,
                     Suspensions.ofAccount(state.accounts(), account));
         }
-        requireAccess(state, account.createdAtMillis(), address);
+        if (account.role() == Role.GUEST) {
+            requireAccess(state, account.createdAtMillis(), address);
+        }
         String secret = ApiKeyFormat.generate(random);
         ApiKey key =
                 new ApiKey(

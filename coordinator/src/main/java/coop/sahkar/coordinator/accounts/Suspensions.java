@@ -46,7 +46,7 @@ public final class Suspensions {
         Instant end = Instant.ofEpochMilli(block.untilMillis()).truncatedTo(ChronoUnit.SECONDS);
         return message(
                 registry,
-                "Visitors and guests from your network are blocked until " + end,
+                "Visitors and new guests from your network are blocked until " + end,
                 block.reason());
     }
 

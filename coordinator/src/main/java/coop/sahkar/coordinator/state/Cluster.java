@@ -33,6 +33,11 @@ public record Cluster(
         return level >= FeatureLevel.GUESTS;
     }
 
+    /** See {@link FeatureLevel#ACCOUNT_SAFETY}. */
+    public boolean hasAccountSafety() {
+        return level >= FeatureLevel.ACCOUNT_SAFETY;
+    }
+
     /** Returns the announced gateway addresses, in order of coordinator id. */
     public List<String> gateways() {
         return coordinators.values().stream()

@@ -114,6 +114,12 @@ public final class FeatureLevel {
     public static final int ENGINE_MODELS = 28;
 
     /**
+     * Keeps an operator, an admitted guest's recovery code, a deleted guest's reports and the
+     * longer of two blocks. Ends join tokens at a recovery, and refuses more names that look alike.
+     */
+    public static final int ACCOUNT_SAFETY = 29;
+
+    /**
      * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
      * coordinator only takes part in Raft and in changes of membership. Only the replicated state
      * and the readers of stored data tell the levels up to this one apart.
@@ -121,7 +127,7 @@ public final class FeatureLevel {
     public static final int BASELINE = DONORS;
 
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = ENGINE_MODELS;
+    public static final int SUPPORTED = ACCOUNT_SAFETY;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

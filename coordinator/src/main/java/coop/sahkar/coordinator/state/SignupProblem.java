@@ -13,7 +13,7 @@ public enum SignupProblem {
     INVITATION_USED(
             "This invitation has already been used. If that was you, sign in with your API key; otherwise ask for a new link."),
     NAME_INVALID(
-            "A name has 1 to 40 characters, with at least one Latin or Devanagari letter, as in Asha Devi. It may also have digits, spaces and . _ - @."),
+            "A name has 1 to 40 characters, with at least one letter of any script, as in Asha Devi. It may also have digits, spaces and . _ - @."),
     NAME_TAKEN("This name is taken or reserved. Choose another."),
     SIGNUP_CLOSED("This pool accepts new members by invitation only. Ask its operator for a link."),
     SIGNUP_PAUSED("The operators have paused sign-up for guests. Try again later."),

@@ -166,10 +166,7 @@ public final class WorkerStandings {
      * suspension.
      */
     public Optional<Exclusion> refusal(String workerId) {
-        return Stream.concat(
-                        Stream.ofNullable(members.excluded().get(workerId)), inherited(workerId))
-                .filter(exclusion -> !exclusion.isQuarantine())
-                .findFirst()
+        return exclusion(workerId)
                 .or(() ->
                         suspension(workerId)
                                 .map(reason ->
@@ -177,6 +174,14 @@ public final class WorkerStandings {
                                                 workerId,
                                                 "its account is suspended: " + reason,
                                                 0)));
+    }
+
+    /** Returns a worker's own exclusion, or else one that it inherits; no quarantine. */
+    public Optional<Exclusion> exclusion(String workerId) {
+        return Stream.concat(
+                        Stream.ofNullable(members.excluded().get(workerId)), inherited(workerId))
+                .filter(exclusion -> !exclusion.isQuarantine())
+                .findFirst();
     }
 
     public Optional<Exclusion> quarantine(String workerId) {

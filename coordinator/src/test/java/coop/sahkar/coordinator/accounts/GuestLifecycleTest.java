@@ -89,8 +89,6 @@ class GuestLifecycleTest extends OpenPoolFixture {
                 .isPositive()
                 .isEqualTo(earned);
         assertLedgerMatchesTheRecord();
-        assertThatThrownBy(() -> signups.recover(dev.recoveryCode(), HOME))
-                .hasMessageContaining("No account");
     }
 
     @Test

@@ -206,7 +206,7 @@ class ModerationTest extends OpenPoolFixture {
         people.manage(
                 HOST,
                 Kind.DELETE,
-                new Selection.Invited(link.listing().invitation().id()),
+                new Selection.Matching(PeopleFilter.invited(link.listing().invitation().id())),
                 "",
                 Duration.ZERO);
 

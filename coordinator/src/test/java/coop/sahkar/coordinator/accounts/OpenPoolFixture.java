@@ -104,8 +104,8 @@ abstract class OpenPoolFixture {
                 Duration.ZERO);
     }
 
-    /** Enrols and registers a worker of an account. */
-    final void lend(String name, String workerId) {
+    /** Issues an account's join token for a worker, and returns its hash. */
+    final String issueToken(String name, String workerId) {
         String hash = ApiKeyFormat.hash(workerId);
         long now = time.unixMillis();
         apply(
@@ -116,7 +116,12 @@ abstract class OpenPoolFixture {
                                                 hash, WORKER, 1, now + 1, account(name).id()),
                                         now),
                                 log.state()));
-        apply(new Command.EnrolNode(node(WORKER, workerId), hash));
+        return hash;
+    }
+
+    /** Enrols and registers a worker of an account. */
+    final void lend(String name, String workerId) {
+        apply(new Command.EnrolNode(node(WORKER, workerId), issueToken(name, workerId)));
         apply(new Command.RegisterWorker(Fixtures.worker(workerId, 1 << 30, 1)));
     }
 

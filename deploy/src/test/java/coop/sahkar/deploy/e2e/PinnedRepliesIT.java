@@ -63,7 +63,7 @@ class PinnedRepliesIT {
         {"https://127\\.0\\.0\\.1:\\d+/(invite|account)#[\\w.-]+", "LINK"},
         {"127\\.0\\.0\\.1:\\d+", "ADDRESS"},
         {"(sk-sahkar|sahkar-guest|chatcmpl)-[\\w-]+", "$1-…"},
-        {"\\b(inv|key|acct|blk)-[0-9a-f]{6,}\\b", "$1-…"},
+        {"\\b(inv|key|acct|blk|net)-[0-9a-f]{6,}\\b", "$1-…"},
         {"\\b(w|p)-[0-9a-z]{6,8}\\b", "$1-…"},
         {"(\"postings\":\\[\\{[^}]+})[^]]*", "$1"},
         {"\":\"[^\"]{100,}+\"", "\":\"…\""},

@@ -600,6 +600,18 @@ class ReleasedDataIT {
     }
 
     @Test
+    void format20KeepsTheRecoveryCodeOfAnAdmittedGuest() throws IOException {
+        var _ = restore("20/backup");
+
+        withLog((address, _) -> {
+            String code = "sahkar-guest-b11b-81f5-2554-247c-94db-3c80-8436-8c04";
+            assertThat(runAsOperator(address, "member", "recover", "--recovery-code", code))
+                    .contains("sk-sahkar-");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @Test
     void format19KeepsAModelWithoutWeights() throws IOException {
         var _ = restore("19/backup");
 

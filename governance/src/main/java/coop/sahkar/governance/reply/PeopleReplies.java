@@ -28,7 +28,11 @@ public final class PeopleReplies {
             int machines,
             long tokensToday,
             int reports,
-            @JsonUnwrapped Profile profile) {}
+            @JsonUnwrapped Profile profile,
+            Optional<Boolean> lockedOut,
+            Optional<String> network,
+            Optional<Long> earnedMicros,
+            Optional<Long> spentMicros) {}
 
     /** The accounts that an action has changed. */
     public record ChangedAccounts(int count, List<String> names) {}
@@ -71,5 +75,7 @@ public final class PeopleReplies {
             int reports,
             long reporters,
             long lastAt,
-            Map<String, Long> categories) {}
+            Map<String, Long> categories,
+            Optional<String> state,
+            Optional<String> network) {}
 }

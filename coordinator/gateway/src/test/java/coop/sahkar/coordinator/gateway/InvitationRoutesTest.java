@@ -112,7 +112,7 @@ class InvitationRoutesTest {
         String secret = invite(HOST, 1);
         assertThat(List.of("asha devi", "Chitra", "Commons", "operator-of-the-host", "admin"))
                 .allMatch(name -> code(signUp(name, secret)).equals("name_taken"));
-        assertThat(List.of("", "worker/w1", "10.0.0.1", "<b>", "\u674E", "a".repeat(41)))
+        assertThat(List.of("", "worker/w1", "10.0.0.1", "<b>", "\uD83D\uDE00", "a".repeat(41)))
                 .allMatch(name -> code(signUp(name, secret)).equals("name_invalid"));
         assertThat(signUp("bela", secret).status()).isEqualTo(200);
     }

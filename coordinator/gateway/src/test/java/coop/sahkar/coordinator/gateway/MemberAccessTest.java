@@ -89,6 +89,7 @@ class MemberAccessTest {
 
     @Test
     void signingInKeepsARoleButNeverRestoresARevokedOne() {
+        signUp("petra", "operator");
         signUp("omar", "operator");
         assertThat(signIn("omar")).isEqualTo("operator");
         revokeKeysOf("omar");

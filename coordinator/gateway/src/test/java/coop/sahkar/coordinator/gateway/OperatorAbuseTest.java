@@ -590,6 +590,7 @@ class OperatorAbuseTest {
         adopt("approve_key", "asha", List.of("bela", "chen", UNSIGNED));
 
         if (way.equals("resign")) {
+            adopt("appoint", "bela", List.of("bela", "chen", UNSIGNED));
             ok(revokeKeyOf(OPERATOR, key(OPERATOR), ""));
         } else {
             adopt(way, OPERATOR, List.of("bela", "chen", UNSIGNED));

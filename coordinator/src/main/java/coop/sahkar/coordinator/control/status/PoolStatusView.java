@@ -32,6 +32,7 @@ import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.DraftChoice;
+import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
@@ -556,7 +557,14 @@ public final class PoolStatusView {
                                                 : "its account's %s is excluded"
                                                         .formatted(exclusion.workerId()))
                                 .setQuarantined(exclusion.isQuarantine()));
-        status.setGuest(standings.isStranger(id))
+        standings
+                .exclusion(id)
+                .map(Exclusion::workerId)
+                .filter(other -> !other.equals(id))
+                .ifPresent(status::setExcludedWith);
+        status.setAccountSuspended(
+                        standings.exclusion(id).isEmpty() && standings.suspension(id).isPresent())
+                .setGuest(standings.isStranger(id))
                 .setChecks(CheckAdapter.toWire(liveness.checks().findings(id)))
                 .setOnProbation(
                         status.getExcluded().isEmpty()

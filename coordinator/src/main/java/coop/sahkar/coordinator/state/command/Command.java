@@ -343,7 +343,7 @@ public sealed interface Command {
     record RecoverGuest(String accountId, String oldHash, String newHash, Optional<ApiKey> key)
             implements OfModeration {}
 
-    /** Blocks a network, or replaces its block. */
+    /** Blocks a network, or extends its block. */
     record BlockAddress(Moderation.AddressBlock block) implements OfModeration {}
 
     /** Lifts an address block. */

@@ -61,6 +61,10 @@ final class AuthorityRules {
         if (command instanceof AddKey add && hasLostAuthority(before, add.key(), actor)) {
             return Optional.of("the API key of this request has just lost its rights; use another");
         }
+        if (removesLastOperator(before, after, command, actor)) {
+            return Optional.of(
+                    "this would leave the pool without an operator; create another operator's key first");
+        }
         if (command instanceof ChangePolicy && actor.reason().isBlank()) {
             return ActionRecorder.changedSettings(before, after).keySet().stream()
                     .filter(name -> before.governance().adoptedSettings().containsKey(name))
@@ -82,6 +86,22 @@ final class AuthorityRules {
                                         "the members of this pool see and can overturn what operators do; "
                                                 + GIVE_A_REASON))
                 : Optional.empty();
+    }
+
+    /**
+     * Where the members decide, they may recall the last operator. A coordinator's own key may then
+     * revoke the last key too, because it could not create another first.
+     */
+    private static boolean removesLastOperator(
+            PoolState before, PoolState after, Command command, Actor actor) {
+        return before.cluster().hasAccountSafety()
+                && (command instanceof RevokeKey
+                        || command instanceof ChangeAccount
+                        || command instanceof Command.SubmitStatement)
+                && !(before.membersGovern() && actor.account().equals(Actor.HOST))
+                && !before.accounts().equals(after.accounts())
+                && before.accounts().hasOperator()
+                && !after.accounts().hasOperator();
     }
 
     /** A coordinator that lags can accept a request for a key after the recall that forbids it. */

@@ -118,9 +118,19 @@ final class DeviceRules {
                         state,
                         signed.account().id(),
                         member.withDevices(devices).withLabels(labels.retain(devices)));
+        if (kind == Kind.RECOVERY_CODE && !signed.account().guest().recoveryHash().isEmpty()) {
+            next = endSignUpCode(next, signed.account());
+        }
         return content instanceof Statement.RemoveDevice remove
                 ? signOut(next, signed, labels.detailsOf(remove.deviceId()))
                 : next;
+    }
+
+    /** A member's recovery code replaces the one that they had as a guest. */
+    private static PoolState endSignUpCode(PoolState state, Account account) {
+        return state.cluster().hasAccountSafety()
+                ? RecoveryRules.withCode(state, account, "")
+                : state;
     }
 
     private static boolean hasDetails(PoolState state) {
@@ -217,18 +227,32 @@ final class DeviceRules {
                                 key.isActive() && key.isOwn() && key.roleFor(account) == role);
     }
 
+    /** Returns the role of the key that signing in gives; empty for someone who is no member. */
+    static Optional<Role> roleAtSignIn(PoolState state, Account account) {
+        if (hasOwnKey(state, account, Role.OPERATOR)) {
+            return Optional.of(Role.OPERATOR);
+        }
+        return state.governance().member(account.id()).voting()
+                        || hasOwnKey(state, account, Role.MEMBER)
+                ? Optional.of(Role.MEMBER)
+                : Optional.empty();
+    }
+
+    static RuleResult noLongerAMember(PoolState state) {
+        return RuleResult.refuse(
+                state,
+                Reason.INVALID,
+                "only a member with a vote recovers an API key; ask an operator for one");
+    }
+
     /** Adds an API key. The statement holds the key's hash, so the record does not show it. */
     static RuleResult signIn(PoolState state, Signed signed, String hash) {
         Account account = signed.account();
-        boolean operator = hasOwnKey(state, account, Role.OPERATOR);
-        if (!state.governance().member(account.id()).voting()
-                && !operator
-                && !hasOwnKey(state, account, Role.MEMBER)) {
-            return RuleResult.refuse(
-                    state,
-                    Reason.INVALID,
-                    "only a member with a vote recovers an API key; ask an operator for one");
+        Optional<Role> role = roleAtSignIn(state, account);
+        if (role.isEmpty()) {
+            return noLongerAMember(state);
         }
+        boolean operator = role.get() == Role.OPERATOR;
         String id = apiKeyId(signed);
         List<ApiKey> active =
                 state.accounts().keysOf(account.id()).stream().filter(ApiKey::isActive).toList();
@@ -251,7 +275,7 @@ final class DeviceRules {
                                         RECOVERED_LABEL,
                                         signed.atMillis(),
                                         0,
-                                        Optional.of(operator ? Role.OPERATOR : Role.MEMBER),
+                                        role,
                                         "",
                                         List.of(),
                                         List.of())

@@ -4,12 +4,9 @@ import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.Refusal.Reason;
-import coop.sahkar.coordinator.state.command.Command.RecoverGuest;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
-import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.AccountName;
@@ -26,7 +23,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The life of a guest's account: its activity, recovery and end; a pure part of {@link Transition}.
+ * The life of a guest's account: its activity, admission and end; a pure part of {@link
+ * Transition}.
  */
 public final class GuestRules {
     /** Members have their own limit, so guests never take their places. */
@@ -115,18 +113,29 @@ public final class GuestRules {
                 revoked.put(node.number(), atMillis + CertificateAuthority.USUAL_LIFETIME_MILLIS);
             }
         }
+        PoolState reported =
+                before.cluster().hasAccountSafety()
+                        ? ModerationRules.keepReports(before, accounts)
+                        : before;
         PoolState state =
                 StateChange.withMembers(
-                        StateChange.withAccounts(before, before.accounts().withoutAccounts(ids)),
+                        StateChange.withAccounts(before, reported.accounts().withoutAccounts(ids)),
                         new Membership(tokens, nodes, revoked, members.excluded()));
         return closeLedgerAccounts(state, accounts, atMillis);
     }
 
-    /** Completes a guest's admission. A member's name is public, and the pool forgets the rest. */
+    /**
+     * Completes a guest's admission. A member's name is public, and the pool forgets the rest,
+     * except for the recovery code.
+     */
     static PoolState admit(PoolState state, String accountId) {
         Account account = Objects.requireNonNull(state.accounts().accounts().get(accountId));
+        String recoveryHash =
+                state.cluster().hasAccountSafety() ? account.guest().recoveryHash() : "";
         Account member =
-                account.withGuest(GuestDetails.invitedBy(account.guest().invitationId()))
+                account.withGuest(
+                                GuestDetails.invitedBy(account.guest().invitationId())
+                                        .withRecoveryHash(recoveryHash))
                         .withProfile(account.profile().withApplication("", 0))
                         .withTier(
                                 account.tier().equals(AccessPolicy.GUEST)
@@ -171,43 +180,5 @@ public final class GuestRules {
         return successors.isEmpty()
                 ? state
                 : RecordRules.mergeAccounts(state, successors, atMillis);
-    }
-
-    static RuleResult recover(PoolState state, RecoverGuest command) {
-        Account account = state.accounts().accounts().get(command.accountId());
-        if (account == null
-                || account.role() != Role.GUEST
-                || !account.suspension().isEmpty()
-                || !account.guest().recoveryHash().equals(command.oldHash())
-                || !command.newHash().matches(AccountRules.HASH)) {
-            return RuleResult.refuse(
-                    state,
-                    Reason.STALE,
-                    "this account or its recovery code has just changed; try again");
-        }
-        AccountRegistry registry =
-                state.accounts()
-                        .with(
-                                account.withGuest(
-                                        account.guest().withRecoveryHash(command.newHash())));
-        ApiKey key = command.key().orElse(null);
-        if (key == null) {
-            return RuleResult.accept(StateChange.withAccounts(state, registry));
-        }
-        List<ApiKey> lost =
-                registry.keysOf(account.id()).stream()
-                        .filter(old -> old.isActive() && old.roleFor(account) == Role.GUEST)
-                        .map(old -> old.revoked(key.createdAtMillis()))
-                        .toList();
-        RuleResult added =
-                AccountRules.addKey(
-                        StateChange.withAccounts(
-                                state,
-                                markActive(
-                                        registry.withKeys(lost),
-                                        List.of(account.id()),
-                                        day(key.createdAtMillis()))),
-                        key);
-        return added.refusal() == null ? added : new RuleResult(state, added.refusal());
     }
 }

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Moderation.AddressBlock;
 import coop.sahkar.governance.Moderation.Report;
@@ -12,6 +13,7 @@ import coop.sahkar.proto.Limits;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Predicate;
@@ -42,7 +44,7 @@ public final class ModerationRules {
             case Command.ManageAccounts manage -> PeopleRules.manage(state, manage);
             case Command.ExpireGuests expire ->
                     RuleResult.accept(GuestRules.expire(state, expire.atMillis()));
-            case Command.RecoverGuest recover -> GuestRules.recover(state, recover);
+            case Command.RecoverGuest recover -> RecoveryRules.recover(state, recover);
             case Command.BlockAddress(var block) ->
                     requireReason(state, block.reason())
                             .then(next -> block(next, List.of(block), block.atMillis()));
@@ -94,7 +96,16 @@ public final class ModerationRules {
     static PoolState block(PoolState state, List<AddressBlock> added, long nowMillis) {
         Moderation moderation = state.accounts().moderation();
         SortedMap<String, AddressBlock> blocks = new TreeMap<>(moderation.blocks());
-        added.forEach(block -> blocks.put(block.hash(), block));
+        for (AddressBlock block : added) {
+            AddressBlock old = blocks.get(block.hash());
+            blocks.put(
+                    block.hash(),
+                    old != null
+                                    && old.untilMillis() > nowMillis
+                                    && state.cluster().hasAccountSafety()
+                            ? combine(old, block)
+                            : block);
+        }
         blocks.values().removeIf(block -> block.untilMillis() <= nowMillis);
         blocks.values().stream()
                 .sorted(Comparator.comparingLong(AddressBlock::untilMillis))
@@ -102,6 +113,43 @@ public final class ModerationRules {
                 .toList()
                 .forEach(block -> blocks.remove(block.hash()));
         return with(state, moderation.withBlocks(blocks));
+    }
+
+    /** A second block of a network neither shortens the first, nor spares those whom it stops. */
+    private static AddressBlock combine(AddressBlock old, AddressBlock added) {
+        return new AddressBlock(
+                old.hash(),
+                old.prefixBits(),
+                old.network(),
+                old.reason().equals(PeopleRules.AFTER_DELETION) ? old.reason() : added.reason(),
+                old.atMillis(),
+                Math.max(old.untilMillis(), added.untilMillis()));
+    }
+
+    /** Keeps the reports of accounts that are about to be deleted, under their names. */
+    static PoolState keepReports(PoolState state, List<Account> deleted) {
+        Map<String, String> successors = new TreeMap<>();
+        for (Account account : deleted) {
+            successors.put(
+                    account.id(),
+                    new Moderation.DeletedDonor(account.name(), account.guest().networkHash())
+                            .text());
+        }
+        Moderation moderation = state.accounts().moderation();
+        return with(
+                state,
+                moderation.withReports(
+                        moderation.reports().stream()
+                                .map(report ->
+                                        new Report(
+                                                report.id(),
+                                                report.reporter(),
+                                                report.category(),
+                                                report.donors().stream()
+                                                        .map(id -> successors.getOrDefault(id, id))
+                                                        .toList(),
+                                                report.atMillis()))
+                                .toList()));
     }
 
     /** Lifts the blocks that a test selects. */

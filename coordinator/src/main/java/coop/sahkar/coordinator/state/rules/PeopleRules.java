@@ -8,6 +8,7 @@ import coop.sahkar.governance.Moderation.AddressBlock;
 import coop.sahkar.governance.Role;
 import java.util.List;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -16,6 +17,13 @@ import java.util.stream.Stream;
  * Transition}.
  */
 final class PeopleRules {
+    // Others may share a network, so they do not read what the account's holder was told.
+    private static final String AFTER_SANCTION =
+            "an account that signed up from it was suspended or deleted";
+
+    /** The reason of a block that no reinstatement lifts. */
+    static final String AFTER_DELETION = "an account that signed up from it was deleted";
+
     private PeopleRules() {}
 
     static RuleResult manage(PoolState state, ManageAccounts command) {
@@ -57,14 +65,21 @@ final class PeopleRules {
                                 .then(next -> withSuspension(next, accounts, reason)));
     }
 
-    /** Also lifts the blocks of the networks that they signed up from. */
-    static PoolState reinstate(PoolState state, List<Account> accounts) {
+    /** Also lifts the blocks of their sign-up networks, unless another account has caused one. */
+    static PoolState reinstate(PoolState before, List<Account> accounts) {
+        PoolState state = withSuspension(before, accounts, "");
         Set<String> networks =
                 accounts.stream()
                         .map(account -> account.guest().networkHash())
-                        .collect(Collectors.toSet());
+                        .collect(Collectors.toCollection(TreeSet::new));
+        if (state.cluster().hasAccountSafety()) {
+            state.accounts().accounts().values().stream()
+                    .filter(other -> !other.suspension().isEmpty())
+                    .forEach(other -> networks.remove(other.guest().networkHash()));
+        }
         return ModerationRules.unblock(
-                withSuspension(state, accounts, ""), block -> networks.contains(block.hash()));
+                state,
+                block -> networks.contains(block.hash()) && !block.reason().equals(AFTER_DELETION));
     }
 
     private static PoolState withSuspension(
@@ -123,8 +138,10 @@ final class PeopleRules {
 
     private static PoolState blockNetworks(
             PoolState state, List<Account> accounts, ManageAccounts command) {
-        // Others may share the network, so they do not read what the account's holder was told.
-        String reason = "an account that signed up from it was suspended or deleted";
+        String reason =
+                command.action() == ManageAccounts.Kind.DELETE && state.cluster().hasAccountSafety()
+                        ? AFTER_DELETION
+                        : AFTER_SANCTION;
         return ModerationRules.block(
                 state,
                 accounts.stream()

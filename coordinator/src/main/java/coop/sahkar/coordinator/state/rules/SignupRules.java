@@ -14,12 +14,14 @@ import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Invitation.State;
+import coop.sahkar.governance.Moderation.DeletedDonor;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.vote.SigningKey;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -293,7 +295,7 @@ public final class SignupRules {
 
     /**
      * The ledger is keyed by name, so a name that has or will earn credits is taken too. So is a
-     * deleted guest's that a key's {@code served_by} still trusts.
+     * deleted guest's that a key's {@code served_by} still trusts, or that a report names.
      */
     private static boolean isTaken(PoolState state, String name, boolean operator) {
         AccountIndex index = state.accounts().index();
@@ -301,14 +303,21 @@ public final class SignupRules {
                 && (GuestRules.isGeneratedId(name) || index.isTrustedByKey(name))) {
             return true;
         }
-        return index.hasSimilarName(name)
-                || Stream.of(
-                                RESERVED.stream(),
-                                operator ? Stream.<String>empty() : STAFF.stream(),
-                                state.ledger().accounts().keySet().stream(),
-                                state.workers().values().stream().map(WorkerRecord::owner))
-                        .flatMap(names -> names)
-                        .map(AccountIndex::fold)
-                        .anyMatch(AccountIndex.fold(name)::equals);
+        UnaryOperator<String> form =
+                state.cluster().hasAccountSafety() ? AccountIndex::skeleton : AccountIndex::fold;
+        return Stream.of(
+                        index.idsResembling(name).stream().map(state.accounts()::nameOf),
+                        reservedNames(operator),
+                        state.ledger().accounts().keySet().stream(),
+                        state.workers().values().stream().map(WorkerRecord::owner),
+                        state.accounts().moderation().deletedDonors().map(DeletedDonor::name))
+                .flatMap(names -> names)
+                .map(form)
+                .anyMatch(form.apply(name)::equals);
+    }
+
+    /** Returns the names that an operator, or anyone else, may not take. */
+    public static Stream<String> reservedNames(boolean operator) {
+        return Stream.concat(RESERVED.stream(), operator ? Stream.empty() : STAFF.stream());
     }
 }

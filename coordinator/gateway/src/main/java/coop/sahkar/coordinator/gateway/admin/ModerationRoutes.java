@@ -17,6 +17,8 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Moderation;
+import coop.sahkar.governance.Moderation.DeletedDonor;
+import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.reply.ListReply;
 import coop.sahkar.governance.reply.PeopleReplies.Block;
 import coop.sahkar.governance.reply.PeopleReplies.FiledReport;
@@ -186,15 +188,30 @@ public final class ModerationRoutes {
                                 .filter(report -> report.category() == category)
                                 .count());
             }
+            Optional<Account> account =
+                    Optional.ofNullable(state.accounts().accounts().get(donor.donor()));
+            Optional<DeletedDonor> deleted = DeletedDonor.parse(donor.donor());
             donors.add(
                     new ReportedDonor(
-                            state.accounts().nameOf(donor.donor()),
+                            deleted.map(DeletedDonor::name)
+                                    .orElse(state.accounts().nameOf(donor.donor())),
                             guests.contains(donor.donor()),
                             donor.reports().size(),
                             donor.reporters(),
                             donor.reports().getLast().atMillis() / 1_000,
-                            categories));
+                            categories,
+                            Optional.of(stateOf(donor.donor(), account)),
+                            account.map(one -> one.guest().networkHash())
+                                    .or(() -> deleted.map(DeletedDonor::networkHash))
+                                    .flatMap(Moderation::networkId)));
         }
         return Json.reply(ListReply.of(donors));
+    }
+
+    private static String stateOf(String donor, Optional<Account> account) {
+        if (account.isEmpty()) {
+            return donor.startsWith(AccountName.WORKER_PREFIX) ? "active" : "deleted";
+        }
+        return account.get().suspension().isEmpty() ? "active" : "suspended";
     }
 }

@@ -18,10 +18,12 @@ import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.io.IOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.StringJoiner;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -41,7 +43,7 @@ import picocli.CommandLine.Spec;
         description = {
             "List, suspend, admit or delete accounts, and block networks.",
             "",
-            "Select accounts by name, with --invitation, or with --since. A suspension covers an account's keys, recovery and machines. Admitting makes a guest a member. Only guests can be deleted. Blocks stop sign-ups, visitors and guests, never members.",
+            "Select accounts by name or with filters, and spare some with --except. Without --role or --invitation, filters select only guests for an action. A suspension covers an account's keys, recovery and machines. Admitting makes a guest a member. Only guests can be deleted. Blocks stop sign-ups, visitors and guests, never members.",
             "",
             OperatorOptions.AUTH_HELP,
             ""
@@ -56,6 +58,7 @@ import picocli.CommandLine.Spec;
             "  sahkar people reinstate ravi",
             "  sahkar people admit meera",
             "  sahkar people delete --invitation inv-0f3a6c1d",
+            "  sahkar people delete --since 1h --except asha",
             "  sahkar people block 203.0.113.0/24 --for 1d --reason \"Spam.\"",
             "  sahkar people blocks",
             "  sahkar people unblock ID",
@@ -66,6 +69,10 @@ import picocli.CommandLine.Spec;
 public final class PeopleCommand extends Subcommand {
     private static final String PEOPLE = "/v1/people";
     private static final String BLOCKS = "/v1/blocks";
+    private static final String FILTERS =
+            "--invitation --since --until --network --state --search --role --except";
+    private static final String SELECTION_HELP =
+            "Name the accounts, or select them with filters such as --since.";
     private static final int DEFAULT_COUNT = 50;
     private static final int DEFAULT_BLOCK_DAYS = 7;
 
@@ -73,45 +80,32 @@ public final class PeopleCommand extends Subcommand {
     enum Action {
         @ActionHelp(
                 value = "List the accounts, newest first.",
-                options =
-                        "--invitation --since --search --role --suspended --applicants --first --count")
+                options = FILTERS + " --suspended --applicants --first --count")
         LIST,
         @ActionHelp(
-                value = "Give accounts the limits of another tier.",
-                parameters = "NAME...",
-                options = "--tier --reason")
+                value = {"Give accounts the limits of another tier.", SELECTION_HELP},
+                parameters = "[NAME...]",
+                options = FILTERS + " --tier --reason")
         TIER,
         @ActionHelp(
-                value = {
-                    "Suspend accounts, with their keys and machines.",
-                    "Name the accounts, or select them with --invitation or --since."
-                },
+                value = {"Suspend accounts, with their keys and machines.", SELECTION_HELP},
                 parameters = "[NAME...]",
-                options = "--invitation --since --reason --block")
+                options = FILTERS + " --reason --block")
         SUSPEND,
         @ActionHelp(
-                value = {
-                    "End suspensions.",
-                    "Name the accounts, or select them with --invitation or --since."
-                },
+                value = {"End suspensions.", SELECTION_HELP},
                 parameters = "[NAME...]",
-                options = "--invitation --since --reason")
+                options = FILTERS + " --reason")
         REINSTATE,
         @ActionHelp(
-                value = {
-                    "Make guests members.",
-                    "Name the accounts, or select them with --invitation or --since."
-                },
+                value = {"Make guests members.", SELECTION_HELP},
                 parameters = "[NAME...]",
-                options = "--invitation --since --reason")
+                options = FILTERS + " --reason")
         ADMIT,
         @ActionHelp(
-                value = {
-                    "Delete guests permanently.",
-                    "Name the accounts, or select them with --invitation or --since."
-                },
+                value = {"Delete guests permanently.", SELECTION_HELP},
                 parameters = "[NAME...]",
-                options = "--invitation --since --reason --block")
+                options = FILTERS + " --reason --block")
         DELETE,
         @ActionHelp(
                 value = "Block an IP address or a network.",
@@ -156,8 +150,36 @@ public final class PeopleCommand extends Subcommand {
             names = "--since",
             paramLabel = "DURATION",
             converter = TimeSpan.Converter.class,
-            description = "Select the guests who signed up within this time, such as 2h.")
+            description = "Select those who signed up within this time, such as 2h.")
     private @Nullable TimeSpan since;
+
+    @Option(
+            names = "--until",
+            paramLabel = "DURATION",
+            converter = TimeSpan.Converter.class,
+            description = "Select those who signed up at least this long ago.")
+    private @Nullable TimeSpan until;
+
+    @Option(
+            names = "--network",
+            paramLabel = "NETWORK",
+            description =
+                    "Select the guests who signed up from this network: its id in the list, or one of its IP addresses.")
+    private String network = "";
+
+    @Option(
+            names = "--state",
+            paramLabel = "STATE",
+            description =
+                    "Select the accounts that are active, suspended, locked-out, applicant or reported.")
+    private String state = "";
+
+    @Option(
+            names = "--except",
+            paramLabel = "NAME",
+            split = ",",
+            description = "Leave these accounts out of what the filters select.")
+    private List<String> except = new ArrayList<>();
 
     @Option(
             names = "--reason",
@@ -191,13 +213,13 @@ public final class PeopleCommand extends Subcommand {
     @Option(
             names = "--search",
             paramLabel = "TEXT",
-            description = "list: only names that contain this text.")
+            description = "Select by a part of the name, the public name or a machine's name.")
     private String search = "";
 
     @Option(
             names = "--role",
             paramLabel = "ROLE",
-            description = "list: only guest, member, operator or service accounts.")
+            description = "Select the guest, member, operator or service accounts.")
     private String role = "";
 
     @Option(names = "--suspended", description = "list: only suspended accounts.")
@@ -265,9 +287,7 @@ public final class PeopleCommand extends Subcommand {
     }
 
     private void list() {
-        Map<String, Object> filter = guestFilter();
-        filter.put("search", search.strip());
-        filter.put("role", role.toLowerCase(Locale.ROOT));
+        Map<String, Object> filter = filter();
         filter.put("suspended", suspended ? "true" : "");
         filter.put("applicants", applicants ? "true" : "");
         filter.put("first", first);
@@ -276,15 +296,18 @@ public final class PeopleCommand extends Subcommand {
         output.print(out(), () -> page, () -> PeopleReport.people(page, first));
     }
 
-    /** The values of {@code --invitation} and {@code --since}, as far as they were given. */
-    private Map<String, Object> guestFilter() {
+    /** The filters, as far as they were given. */
+    private Map<String, Object> filter() {
         Map<String, Object> filter = new LinkedHashMap<>();
-        if (!invitation.isBlank()) {
-            filter.put("invitation", InviteCommand.checkedId(invitation));
-        }
-        if (since != null) {
-            filter.put("since", unixSecondsBefore(since));
-        }
+        filter.put("invitation", invitation.isBlank() ? "" : InviteCommand.checkedId(invitation));
+        filter.put("since", since == null ? "" : Long.toString(unixSecondsBefore(since)));
+        filter.put("until", until == null ? "" : Long.toString(unixSecondsBefore(until)));
+        filter.put("network", network.strip());
+        filter.put("state", state.strip());
+        filter.put("search", search.strip());
+        filter.put("role", role.strip().toLowerCase(Locale.ROOT));
+        filter.put("except", String.join(",", except));
+        filter.values().removeIf(""::equals);
         return filter;
     }
 
@@ -294,25 +317,29 @@ public final class PeopleCommand extends Subcommand {
     }
 
     private void change(Map<String, Object> fields, String result) throws IOException {
-        Map<String, Object> body = guestFilter();
-        if (!arguments.isEmpty()) {
-            body.put("names", arguments);
-        }
-        if (body.size() != 1) {
+        Map<String, Object> filter = filter();
+        if (arguments.isEmpty()
+                ? Set.of("except").containsAll(filter.keySet())
+                : !filter.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    action == Action.TIER
-                            ? "Name the accounts, as in 'sahkar people tier NAME --tier TIER'."
-                            : "Select the accounts in one way: by name, with --invitation ID, or with --since 2h.");
+                    "Select the accounts in one way: by name, or with filters such as --invitation ID and --since 2h.");
+        }
+        if (invitation.isBlank()) {
+            filter.putIfAbsent("role", "guest");
         }
         if (action == Action.DELETE) {
             yes.confirm(
                     () ->
                             "This permanently deletes %s, with their keys and machines."
-                                    .formatted(describe(body)),
+                                    .formatted(
+                                            arguments.isEmpty()
+                                                    ? countAndPin(filter)
+                                                    : String.join(", ", arguments)),
                     this::note);
         }
-        body.putAll(fields);
+        Map<String, Object> body = new LinkedHashMap<>(fields);
+        body.putAll(arguments.isEmpty() ? Map.of("filter", filter) : Map.of("names", arguments));
         if (block != null) {
             body.put("block_seconds", seconds(block));
         }
@@ -328,25 +355,25 @@ public final class PeopleCommand extends Subcommand {
         output.print(out(), () -> changed, () -> PeopleReport.changed(changed, result));
     }
 
-    private String describe(Map<String, Object> selection) {
-        if (!arguments.isEmpty()) {
-            return String.join(", ", arguments);
-        }
+    /** Counts the guests of a filter, and keeps those who sign up after the question out of it. */
+    private String countAndPin(Map<String, Object> filter) {
         PeoplePage page =
                 operator.http()
-                        .get(PEOPLE + query(selection) + "&role=guest&count=1", PeoplePage.class);
+                        .get(PEOPLE + query(filter) + "&action=delete&count=1", PeoplePage.class);
+        long newest = page.data().isEmpty() ? 0 : page.data().getFirst().createdAt();
+        filter.put("until", Long.toString(newest));
         return PeopleReport.count(page.total(), "guest");
     }
 
     private void block() {
-        String network = onlyArgument("one IP address or network, such as 203.0.113.0/24");
+        String typed = onlyArgument("one IP address or network, such as 203.0.113.0/24");
         Block created =
                 operator.http()
                         .post(
                                 BLOCKS,
                                 Map.of(
                                         "network",
-                                        network,
+                                        typed,
                                         "seconds",
                                         seconds(duration),
                                         "reason",

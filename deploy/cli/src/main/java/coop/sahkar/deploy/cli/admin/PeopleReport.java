@@ -10,6 +10,7 @@ import coop.sahkar.governance.reply.PeopleReplies.PeoplePage;
 import coop.sahkar.governance.reply.PeopleReplies.Person;
 import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.util.List;
+import java.util.Optional;
 
 /** Formats the responses of the routes for accounts, blocks and reports. */
 final class PeopleReport {
@@ -24,15 +25,26 @@ final class PeopleReport {
             return "No accounts match; 'sahkar invite' creates a link for a new one.";
         }
         Table table =
-                new Table("NAME", "ROLE", "TIER", "JOINED", "MACHINES", "TOKENS TODAY", "REPORTS");
+                new Table(
+                        "NAME",
+                        "ROLE",
+                        "TIER",
+                        "JOINED",
+                        "NETWORK",
+                        "MACHINES",
+                        "TOKENS TODAY",
+                        "REPORTS");
         StringBuilder notes = new StringBuilder();
         for (Person person : people) {
             String name = escape(person.name());
             table.row(
                     name,
-                    escape(person.role()) + (person.suspension().isEmpty() ? "" : ", suspended"),
+                    escape(person.role())
+                            + (person.suspension().isEmpty() ? "" : ", suspended")
+                            + (person.lockedOut().orElse(false) ? ", locked out" : ""),
                     escape(person.tier()),
                     time(person.createdAt()),
+                    escape(person.network().orElse("-")),
                     person.machines(),
                     person.tokensToday(),
                     person.reports());
@@ -98,7 +110,9 @@ final class PeopleReport {
         Table table = new Table("DONOR", "REPORTERS", "WRONG", "HARMFUL", "SPAM", "LAST");
         for (ReportedDonor donor : donors) {
             table.row(
-                    escape(donor.donor()) + (donor.guest() ? " (guest)" : ""),
+                    escape(donor.donor())
+                            + (donor.guest() ? " (guest)" : "")
+                            + (donor.state().equals(Optional.of("deleted")) ? " (deleted)" : ""),
                     donor.reporters(),
                     donor.categories().getOrDefault("wrong", 0L),
                     donor.categories().getOrDefault("harmful", 0L),

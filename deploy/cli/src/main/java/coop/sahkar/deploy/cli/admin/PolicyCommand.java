@@ -7,7 +7,9 @@ import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
 import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.StartQuestion;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.proto.TextFile;
 import coop.sahkar.proto.v1.GetPolicyRequest;
 import coop.sahkar.proto.v1.PolicyReply;
@@ -61,6 +63,7 @@ public final class PolicyCommand extends Subcommand {
         SET
     }
 
+    private static final String MEMBERS_DECIDE = "votes.members_decide";
     private static final int MAX_FILE_BYTES = 64 * 1024;
 
     @Mixin private ReasonOption reason = new ReasonOption();
@@ -89,16 +92,37 @@ public final class PolicyCommand extends Subcommand {
     private String file = "";
 
     @Override
-    public Integer call() {
+    public Integer call() throws IOException, InterruptedException {
         SetPolicyRequest request = action == Action.SET ? buildRequest() : null;
         Map<String, String> before = read(operator);
         if (request == null) {
             output.print(out(), () -> before, () -> describeChanges(Map.of(), before));
         } else {
+            confirmHandover(before, request);
             Map<String, String> after = values(operator.call(stub -> stub.setPolicy(request)));
             output.print(out(), () -> after, () -> describeChanges(before, after));
         }
         return ExitCode.OK;
+    }
+
+    /** Only a person is asked, so that scripts keep working. */
+    private void confirmHandover(Map<String, String> before, SetPolicyRequest request)
+            throws IOException, InterruptedException {
+        boolean handsOver =
+                "off".equals(before.get(MEMBERS_DECIDE))
+                        && request.getSettingsList().stream()
+                                .filter(setting -> setting.getName().equals(MEMBERS_DECIDE))
+                                .map(one ->
+                                        PolicySettings.normalize(MEMBERS_DECIDE, one.getValue()))
+                                .anyMatch("on"::equals);
+        if (handsOver
+                && StartQuestion.isPossible("policy")
+                && !StartQuestion.ask(
+                                "This hands the pool to its members, and only their vote can undo it. Continue?",
+                                this::note)
+                        .orElse(false)) {
+            throw new CommandFailure(ExitCode.FAILED, "Nothing was changed.");
+        }
     }
 
     /** Returns the pool's settings by name. */

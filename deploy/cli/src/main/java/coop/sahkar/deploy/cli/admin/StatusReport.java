@@ -332,6 +332,9 @@ public final class StatusReport {
 
     private static String workerState(WorkerStatus worker, String state) {
         if (!worker.getExcluded().isEmpty()) {
+            if (worker.getAccountSuspended()) {
+                return "suspended";
+            }
             return worker.getQuarantined() ? "quarantined" : "excluded";
         }
         if (worker.getOnProbation()) {

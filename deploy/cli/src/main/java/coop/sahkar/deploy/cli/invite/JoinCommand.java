@@ -123,7 +123,7 @@ public final class JoinCommand extends Subcommand {
                         : account.recoveryCode().orElse("");
         // The key is printed first, so that it is not lost if saving fails.
         report(pool, joined, role, isNew, code);
-        if (!known.recoveryCode().isEmpty()) {
+        if (known.recovered().isPresent()) {
             note(DeviceEnrolment.GUEST_RECOVERED);
             saved.ifPresent(old -> requireSameAccount(old, joined));
         }
@@ -317,10 +317,9 @@ public final class JoinCommand extends Subcommand {
     }
 
     private static AccountAccess signIn(InvitedPool pool, SignedIn known) {
-        if (!known.recoveryCode().isEmpty()) {
+        if (known.recovered().isPresent()) {
             // No further request may fail before the guest has seen the new code.
-            return new AccountAccess(
-                    known.name(), GUEST, known.apiKey(), Optional.of(known.recoveryCode()));
+            return known.recovered().get();
         }
         OwnAccount own = pool.http().withKey(known.apiKey()).get("/v1/account", OwnAccount.class);
         if (own.account().isEmpty()) {
@@ -357,7 +356,7 @@ public final class JoinCommand extends Subcommand {
                                         TerminalText.escape(account.name()),
                                         TerminalText.escape(role),
                                         baseUrl,
-                                        isNew
+                                        isNew || !code.isEmpty()
                                                 ? System.lineSeparator()
                                                         + "API key:  "
                                                         + TerminalText.escape(account.key())

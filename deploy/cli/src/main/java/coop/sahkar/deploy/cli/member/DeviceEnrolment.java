@@ -45,11 +45,11 @@ public final class DeviceEnrolment {
     /**
      * An account's name and its new API key.
      *
-     * @param recoveryCode the code that replaces a guest's used one; empty for a member
+     * @param recovered the reply to a code from a guest's sign-up, which has the next code
      */
-    public record SignedIn(String name, String apiKey, String recoveryCode) {
+    public record SignedIn(String name, String apiKey, Optional<AccountAccess> recovered) {
         public SignedIn(String name, String apiKey) {
-            this(name, apiKey, "");
+            this(name, apiKey, Optional.empty());
         }
 
         @Override
@@ -147,7 +147,7 @@ public final class DeviceEnrolment {
                                                 .replaceAll("\\s", "")
                                                 .toLowerCase(Locale.ROOT)),
                                 AccountAccess.class);
-        return new SignedIn(guest.account(), guest.key(), guest.recoveryCode().orElse(""));
+        return new SignedIn(guest.account(), guest.key(), Optional.of(guest));
     }
 
     private SignedIn useSeed(KeySeed seed, String savedName) {

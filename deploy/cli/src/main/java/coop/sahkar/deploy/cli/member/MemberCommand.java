@@ -30,6 +30,7 @@ import coop.sahkar.governance.reply.MemberReplies.OwnStanding;
 import coop.sahkar.governance.reply.MemberReplies.Standing;
 import coop.sahkar.governance.reply.PoolReplies.About;
 import coop.sahkar.governance.reply.Profile;
+import coop.sahkar.governance.reply.SignupReplies.AccountAccess;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
@@ -484,7 +485,8 @@ public final class MemberCommand extends Subcommand {
                 recoveryCode.isEmpty()
                         ? enrolment().useDeviceKey(name).orElseThrow(() -> notADevice(name))
                         : enrolment().useRecoveryCode(recoveryCode, "");
-        if (result.recoveryCode().isEmpty()) {
+        String nextCode = result.recovered().flatMap(AccountAccess::recoveryCode).orElse("");
+        if (nextCode.isEmpty()) {
             output.print(
                     out(),
                     () -> Json.object("account", result.name(), "key", result.apiKey()),
@@ -499,9 +501,9 @@ public final class MemberCommand extends Subcommand {
                                     "key",
                                     result.apiKey(),
                                     "recovery_code",
-                                    result.recoveryCode()),
+                                    nextCode),
                     result::apiKey);
-            note("New recovery code: " + TerminalText.escape(result.recoveryCode()));
+            note("New recovery code: " + TerminalText.escape(nextCode));
             note(DeviceEnrolment.GUEST_RECOVERED + " " + DeviceEnrolment.RECOVERY_CODE_ADVICE);
         }
         if (saved.isPresent() && saved.get().name().equals(result.name())) {
