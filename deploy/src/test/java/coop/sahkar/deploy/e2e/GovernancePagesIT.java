@@ -548,7 +548,7 @@ class GovernancePagesIT extends InBrowser {
         member.open("/together?record");
         Page page = member.page();
         Locator record = page.locator(".record");
-        page.getByLabel("Include ballots").check();
+        page.locator("[aria-labelledby=record] select").selectOption("all");
         Locator older = page.locator("button").getByText("Older");
         // With ballots and postings included, the entries' numbers have no gaps.
         page.waitForCondition(() -> {

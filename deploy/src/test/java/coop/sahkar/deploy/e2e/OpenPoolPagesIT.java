@@ -231,11 +231,11 @@ class OpenPoolPagesIT extends AtAFollower {
         operator.open("/together?members");
         operator.page().locator("#applicants").getByText("I lend <b>every</b> night").waitFor();
         operator.open("/operate?people");
-        operator.page().getByLabel("Only applicants").check();
+        operator.page().getByLabel("State").selectOption("applicant");
         operator.page()
                 .waitForCondition(() -> operator.page().locator(".people tbody tr").count() == 1);
         review(operator, "applicants");
-        operator.page().getByLabel("Only applicants").uncheck();
+        operator.page().getByLabel("State").selectOption("");
         person("uma").waitFor();
         click(person("lina"), "Admit");
         confirm(operator.page());
@@ -259,7 +259,7 @@ class OpenPoolPagesIT extends AtAFollower {
 
         InBrowser.selectTab(page, "Moderation");
         click(page.locator("#content"), "Start a lockdown");
-        page.getByLabel("Suspend guests who joined").selectOption("3600");
+
         page.locator("[aria-labelledby=lockdown]").getByLabel("Reason").fill("A raid");
         confirm(page);
         page.getByText("The lockdown is on.").waitFor();
@@ -277,7 +277,9 @@ class OpenPoolPagesIT extends AtAFollower {
 
         InBrowser.selectTab(page, "People");
         click(person("raider1"), "inv-");
-        click(page.locator(".whole-invitation"), "Delete");
+        click(page.locator(".selection"), "Select all 2");
+        click(page.locator(".selection"), "Delete");
+        page.getByText("this changes: 2. The invitation is revoked too.").waitFor();
         review(operator, "invitation");
         confirm(page);
         page.getByText("No account matches.").waitFor();

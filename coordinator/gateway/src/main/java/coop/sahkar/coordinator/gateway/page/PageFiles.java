@@ -99,6 +99,7 @@ public final class PageFiles {
         "moderation.js",
         "motion.js",
         "operate.js",
+        "people-actions.js",
         "people.js",
         "policy.js",
         "pool.js",
@@ -111,6 +112,7 @@ public final class PageFiles {
         "seed.js",
         "sign-in.js",
         "snippets.js",
+        "tables.js",
         "tabs.js",
         "usage.js"
     };

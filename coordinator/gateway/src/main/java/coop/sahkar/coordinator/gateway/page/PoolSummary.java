@@ -37,14 +37,14 @@ public final class PoolSummary {
                 new EnumMap<>(WorkerListing.WorkerActivity.class);
         int present = 0;
         int leaving = 0;
-        int excluded = 0;
+
         int relayed = 0;
         long contributedBytes = 0;
         for (WorkerStatus worker : status.getWorkersList()) {
             present += worker.getPresent() ? 1 : 0;
             byActivity.merge(WorkerListing.activity(worker), 1, Integer::sum);
             leaving += worker.getLeaving() ? 1 : 0;
-            excluded += worker.getExcluded().isEmpty() ? 0 : 1;
+
             relayed += WorkerListing.isRelayed(worker) ? 1 : 0;
             contributedBytes += worker.getPresent() ? PoolCapacity.lentBytes(worker) : 0;
         }
@@ -58,7 +58,9 @@ public final class PoolSummary {
                 byActivity.getOrDefault(WorkerListing.WorkerActivity.UNREACHABLE, 0));
         fields.put("relayed", relayed);
         fields.put("leaving", leaving);
-        fields.put("excluded", excluded);
+        fields.put("excluded", byActivity.getOrDefault(WorkerListing.WorkerActivity.EXCLUDED, 0));
+        fields.put("suspended", byActivity.getOrDefault(WorkerListing.WorkerActivity.SUSPENDED, 0));
+        fields.put("away", byActivity.getOrDefault(WorkerListing.WorkerActivity.AWAY, 0));
         fields.put(
                 "quarantined",
                 status.getWorkersList().stream().filter(WorkerStatus::getQuarantined).count());

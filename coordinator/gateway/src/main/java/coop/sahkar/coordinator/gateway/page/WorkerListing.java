@@ -53,6 +53,8 @@ public final class WorkerListing {
         LEAVING,
         /** It was excluded for computing wrong results. */
         EXCLUDED,
+        /** Its account is suspended. */
+        SUSPENDED,
         /** It is offline. */
         AWAY
     }
@@ -130,7 +132,9 @@ public final class WorkerListing {
 
     static WorkerActivity activity(WorkerStatus worker) {
         if (!worker.getExcluded().isEmpty()) {
-            return WorkerActivity.EXCLUDED;
+            return worker.getAccountSuspended()
+                    ? WorkerActivity.SUSPENDED
+                    : WorkerActivity.EXCLUDED;
         }
         if (worker.getLeaving()) {
             return WorkerActivity.LEAVING;
@@ -234,6 +238,9 @@ public final class WorkerListing {
                             .sum();
             fields.put("load_percent", slots == 0 ? 0 : Math.min(100, sessions * 100L / slots));
             fields.put("engines", StatusFields.engines(worker));
+        }
+        if (!worker.getExcludedWith().isEmpty()) {
+            fields.put("excluded_with", labels.apply(worker.getExcludedWith()));
         }
         fields.put("relayed", isRelayed(worker));
         fields.put(

@@ -145,6 +145,7 @@ public final class WorkerPseudonyms {
         }
         hello.setWorkerId(pseudonym(hello.getWorkerId())).clearEndpoint().clearOwner().clearName();
         worker.clearTerms()
+                .clearExcludedWith()
                 .clearStoredBytes()
                 .setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
         if (!worker.getChecks().getDispute().isEmpty()) {

@@ -1,10 +1,9 @@
 // What a pool says about itself: its profile, totals, notice and terms, and how to get an account.
 
-import { getJson } from "./api.js";
 import { Figures } from "./controls.js";
 import { formatBytes, formatNumber, t } from "./i18n.js";
-import { h, useEffect, useState } from "./lib.js";
-import { renderApiError } from "./requests.js";
+import { h, useEffect } from "./lib.js";
+import { renderApiError, useResource } from "./requests.js";
 
 /**
  * The operator writes the first five fields, so they are only ever rendered as text.
@@ -42,19 +41,12 @@ const UNKNOWN = {
 
 /** Loads `/v1/about`, again every minute and after an edit. Null until the first response. */
 export function useAbout() {
-  const [about, setAbout] = useState(/** @type {About | null} */ (null));
+  const { value, failure, reload } = useResource("v1/about", POLL_MILLIS);
   useEffect(() => {
-    const refresh = () =>
-      getJson("v1/about").then(setAbout, () => setAbout((known) => known ?? UNKNOWN));
-    refresh();
-    addEventListener("sahkar-policy-changed", refresh);
-    const timer = setInterval(() => document.hidden || refresh(), POLL_MILLIS);
-    return () => {
-      clearInterval(timer);
-      removeEventListener("sahkar-policy-changed", refresh);
-    };
+    addEventListener("sahkar-policy-changed", reload);
+    return () => removeEventListener("sahkar-policy-changed", reload);
   }, []);
-  return about;
+  return /** @type {About | null} */ (value ?? (failure ? UNKNOWN : null));
 }
 
 /** The base URL for OpenAI clients. @param {About} about */

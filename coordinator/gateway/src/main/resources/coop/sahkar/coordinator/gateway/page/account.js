@@ -53,7 +53,9 @@ function Given({ account, onChanged }) {
       t("youGave"),
       h(Figures, {
         figures: [
-          ...(machines.length > 0 ? [[t("lentNow"), formatBytes(lent)]] : []),
+          ...(machines.some((machine) => machine.memory_bytes > 0)
+            ? [[t("lentNow"), formatBytes(lent)]]
+            : []),
           [t("creditsEarned"), credits(earned_micros)],
           [t("creditsUsed"), credits(spent_micros)],
           [t("priority"), `${times}×`],
@@ -97,16 +99,15 @@ function OwnKeys({ revision }) {
       list.reload();
     });
   };
-  const revoke = (/** @type {OwnKey} */ key) =>
-    action.run(async () => {
-      await sendJson("DELETE", `v1/account/keys/${encodeURIComponent(key.id)}`);
-      if (key.current) {
-        signOut();
-      } else {
-        setLatest(latest?.id === key.id ? null : latest);
-        list.reload();
-      }
-    });
+  const revoke = async (/** @type {OwnKey} */ key) => {
+    await sendJson("DELETE", `v1/account/keys/${encodeURIComponent(key.id)}`);
+    if (key.current) {
+      signOut();
+    } else {
+      setLatest(latest?.id === key.id ? null : latest);
+      list.reload();
+    }
+  };
   const row = (/** @type {OwnKey} */ key) => ({
     key: key.id,
     cells: [
@@ -122,7 +123,6 @@ function OwnKeys({ revision }) {
         : h(ConfirmButton, {
             label: t(key.current ? "revokeAndSignOut" : "revoke"),
             name: t("revokeOwnKey", { name: bidiIsolate(nameOf(key)) }),
-            disabled: action.busy,
             onConfirm: () => revoke(key),
           }),
     ],
@@ -195,12 +195,7 @@ function OwnMachines({ about, lends, guest }) {
           h(ConfirmButton, {
             label: t("removeMachine"),
             name: t("removeMachineNamed", { id: bidiIsolate(name) }),
-            disabled: action.busy,
-            onConfirm: () =>
-              action.run(async () => {
-                await sendJson("DELETE", pathOf(id));
-                list.reload();
-              }),
+            onConfirm: () => sendJson("DELETE", pathOf(id)).then(list.reload),
           }),
         ],
       })),
@@ -217,7 +212,6 @@ function OwnMachines({ about, lends, guest }) {
 
 /** @param {{ about: import("./about.js").About | null }} props */
 function DeleteAccount({ about }) {
-  const action = useAction();
   return section(
     "delete-account",
     t("deleteAccount"),
@@ -231,10 +225,8 @@ function DeleteAccount({ about }) {
       label: t("deleteMyAccount"),
       name: t("deleteMyAccount"),
       warning: t("deleteAccountWarning"),
-      disabled: action.busy,
-      onConfirm: () => action.run(() => sendJson("DELETE", "v1/account").then(signOut)),
+      onConfirm: () => sendJson("DELETE", "v1/account").then(signOut),
     }),
-    action.error,
   );
 }
 
@@ -272,7 +264,8 @@ export function AccountPage({ about, account, membership, reloadAccount }) {
                   exists: account.has_recovery_code,
                   onCreated: reloadAccount,
                 }),
-              membership && h(RecoveryCode, { membership }),
+              membership &&
+                h(RecoveryCode, { membership, hasSignUpCode: account.has_recovery_code }),
               membership && h(Devices, { membership }),
             ],
             about &&

@@ -1,13 +1,13 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
 import { Notices, useAbout } from "./about.js";
-import { ApiError, getApiKey, getJson, streamEvents } from "./api.js";
+import { getApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
 import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
 import { h, render, useEffect, useRef, useState } from "./lib.js";
 import { ReplacementWarning, useMembership } from "./membership.js";
-import { useFetch } from "./requests.js";
+import { isUnauthorized, useFetch, useResource } from "./requests.js";
 import { SignInPrompt, useDeviceLink } from "./sign-in-prompt.js";
 import { LANGUAGES } from "./translations.js";
 
@@ -99,7 +99,7 @@ function usePool(enabled) {
           setPool(JSON.parse(data));
         });
       } catch (error) {
-        if (error instanceof ApiError && error.status === 401) {
+        if (isUnauthorized(error)) {
           dispatchEvent(new Event("sahkar-key-required"));
           return;
         }
@@ -121,29 +121,28 @@ function usePool(enabled) {
   return { pool, unreachable: enabled && unreachable };
 }
 
-/** The account of this browser's API key; null without a valid key, undefined while loading. */
-function useAccount() {
-  const [account, setAccount] = useState(
-    /** @type {import("./governance.js").Account | null | undefined} */ (undefined),
+/** A suspended user waits for the end of it. @param {import("./governance.js").Account | null} account */
+function accountPollMillis(account) {
+  return account?.suspension ? ACTIVE_POLL_MILLIS : IDLE_POLL_MILLIS;
+}
+
+/**
+ * The account of this browser's API key; null without a valid key, undefined until it is known.
+ * @param {Page} page an operator may have changed the account since the last one
+ */
+function useAccount(page) {
+  const { value, failure, reload } = useResource(
+    getApiKey() ? "v1/account" : "",
+    accountPollMillis,
+    page,
   );
-  useEffect(() => {
-    const refresh = () =>
-      getApiKey()
-        ? getJson("v1/account").then(setAccount, () => setAccount(null))
-        : setAccount(null);
-    refresh();
-    addEventListener("sahkar-key-set", refresh);
-    return () => removeEventListener("sahkar-key-set", refresh);
-  }, []);
-  const reloadAccount = () => {
-    const key = getApiKey();
-    // On failure, the known account stays.
-    getJson("v1/account").then(
-      (latest) => key === getApiKey() && setAccount(latest),
-      () => {},
-    );
+  /** @type {import("./governance.js").Account | null | undefined} */
+  const account = !getApiKey() || isUnauthorized(failure) ? null : (value ?? undefined);
+  return {
+    loadedAccount: account,
+    reloadAccount: reload,
+    accountFailed: account === undefined && failure !== null,
   };
-  return { loadedAccount: account, reloadAccount };
 }
 
 /** Counts the proposals that await the user's vote. @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
@@ -197,7 +196,7 @@ function App() {
   visitedInvite.current ||= page === "invite";
   const { fragment, close } = useDeviceLink();
   const addsDevice = page === "account" && fragment !== "";
-  const { loadedAccount, reloadAccount } = useAccount();
+  const { loadedAccount, reloadAccount, accountFailed } = useAccount(page);
   const account = loadedAccount ?? null;
   const loaded = loadedAccount !== undefined;
   const pollMillis = (/** @type {Page} */ name) =>
@@ -217,12 +216,7 @@ function App() {
       membership.reload();
     }
   }, [adopted.map((proposal) => proposal.id).join()]);
-  useEffect(() => {
-    // An operator may have suspended the account, or changed its limits.
-    if (account) {
-      reloadAccount();
-    }
-  }, [page]);
+
   useEffect(() => {
     const onPopState = () => setPage(currentPage());
     addEventListener("popstate", onPopState);
@@ -281,7 +275,8 @@ function App() {
         ),
       ),
     ),
-    unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
+    (unreachable || accountFailed) &&
+      h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
     h(Notices, { about, account }),
     membership && h(ReplacementWarning, { membership }),
     page !== "invite" && !addsDevice && h(SignInPrompt, { about }),
@@ -296,8 +291,8 @@ function App() {
     visitedInvite.current &&
       h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
     page === "help" && h(HelpPage, {}),
-    page === "together" && h(GovernancePage, { about, account, membership, proposals }),
-    page === "operate" && h(OperatePage, { about, account, membership, pool }),
+    page === "together" && loaded && h(GovernancePage, { about, account, membership, proposals }),
+    page === "operate" && loaded && h(OperatePage, { about, account, membership, pool }),
   ];
 }
 

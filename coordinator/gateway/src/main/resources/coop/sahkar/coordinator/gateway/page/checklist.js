@@ -4,7 +4,7 @@ import { sendJson, withReason } from "./api.js";
 import { section } from "./controls.js";
 import { t } from "./i18n.js";
 import { h } from "./lib.js";
-import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, useFetch } from "./requests.js";
 
 /** @param {readonly (readonly [import("./i18n.js").TextKey, string, boolean])[]} steps texts, links, and whether each is done */
 function renderSteps(steps) {
@@ -58,19 +58,17 @@ export function Checklist({ pool, revision }) {
  * @param {{ about: import("./about.js").About, pool: import("./pool.js").Pool, membersDecide: boolean }} props
  */
 export function OpenPool({ about, pool, membersDecide }) {
-  const action = useAction();
-  const open = (/** @type {string} */ reason) =>
-    action.run(async () => {
-      const settings = { "signup.open": "on", anonymous: "on" };
-      await sendJson("POST", withReason("v1/policy/settings", reason), { settings });
-      dispatchEvent(new Event("sahkar-policy-changed"));
-    });
+  const open = async (/** @type {string} */ reason) => {
+    const settings = { "signup.open": "on", anonymous: "on" };
+    await sendJson("POST", withReason("v1/policy/settings", reason), { settings });
+    dispatchEvent(new Event("sahkar-policy-changed"));
+  };
   const button = membersDecide
     ? h("p", {}, t("membersDecide"))
     : h(ConfirmButton, {
         label: t("openPool"),
         name: t("openPool"),
-        disabled: action.busy,
+
         reason: "optional",
         onConfirm: open,
       });
@@ -88,6 +86,5 @@ export function OpenPool({ about, pool, membersDecide }) {
       ],
     ]),
     !about.open_signup && button,
-    action.error,
   );
 }

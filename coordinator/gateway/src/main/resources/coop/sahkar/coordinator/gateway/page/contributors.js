@@ -2,8 +2,8 @@
 
 import { bidiIsolate, formatCredits, formatRoundedCredits, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
-import { Pagination } from "./machines.js";
 import { useFetch } from "./requests.js";
+import { Pagination } from "./tables.js";
 
 /**
  * @typedef {object} Balance

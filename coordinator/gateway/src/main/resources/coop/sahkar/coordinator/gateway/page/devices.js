@@ -113,20 +113,19 @@ function RegisterBrowser({ membership }) {
   const { member, key, reload } = membership;
   const action = useAction();
   const ensureKey = async () => (await findDeviceKey(member)) ?? createDeviceKey(member.name);
-  const register = (/** @type {boolean} */ replace) =>
-    action.run(async () => {
-      await sendJson("POST", MEMBER_PATH, { public_key: (await ensureKey()).code, replace });
-      reload();
-      if (replace) {
-        scrollTo({ top: 0 }); // to the warning
-      }
-    });
+  const register = async (/** @type {boolean} */ replace) => {
+    await sendJson("POST", MEMBER_PATH, { public_key: (await ensureKey()).code, replace });
+    reload();
+    if (replace) {
+      scrollTo({ top: 0 }); // to the warning
+    }
+  };
   const button = (/** @type {string} */ label, /** @type {() => void} */ onClick) =>
     h("button", { type: "button", class: "primary", disabled: action.busy, onClick }, label);
   if (member.devices.length === 0 && member.own_key) {
     return [
       h("p", {}, t("noSigningKey")),
-      button(t("deviceRegister"), () => register(false)),
+      button(t("deviceRegister"), () => action.run(() => register(false))),
       action.error,
     ];
   }
@@ -157,7 +156,6 @@ function RegisterBrowser({ membership }) {
           label: t("replacementStart"),
           name: t("replacementStart"),
           warning: t("replacementConfirm"),
-          disabled: action.busy,
           onConfirm: () => register(true),
         }),
       ),
@@ -168,7 +166,6 @@ function RegisterBrowser({ membership }) {
 /** @param {{ membership: Membership }} props */
 export function Devices({ membership }) {
   const { member, key, signs, reload } = membership;
-  const action = useAction();
   const remove = async (/** @type {string} */ id) => {
     const signsOutHere = member.device_details?.[id]?.has_this_key;
     if (signsOutHere && id !== key?.id) {
@@ -201,8 +198,7 @@ export function Devices({ membership }) {
             label: t(details?.api_keys ? "deviceRemove" : "removeMachine"),
             name: t("deviceRemoveNamed", { id: details?.name ? `${details.name} (${id})` : id }),
             warning: isDevice && !details?.api_keys ? t("deviceKeyUnknown") : undefined,
-            disabled: action.busy,
-            onConfirm: () => action.run(() => remove(id)),
+            onConfirm: () => remove(id),
           }),
       ],
     };
@@ -216,7 +212,6 @@ export function Devices({ membership }) {
       titles: [t("device"), t("since"), ""],
       rows: member.devices.map(row),
     }),
-    action.error,
     signs && member.link !== undefined && h(DeviceLink, { membership }),
     signs &&
       h(

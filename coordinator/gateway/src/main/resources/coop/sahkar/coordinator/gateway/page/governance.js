@@ -25,7 +25,7 @@ import { Tabs, useSection } from "./tabs.js";
  * @property {string | null} suspension the message, with the reason
  * @property {boolean} guests_serve whether its requests may reach guests' machines
  * @property {Record<string, number | null>} limits
- * @property {boolean} has_recovery_code for guests
+ * @property {boolean} has_recovery_code one from signing up as a guest
  * @property {string | null} [public_name]
  * @property {import("./profile.js").Application | null} [application]
  */
@@ -63,7 +63,7 @@ export function AccountStatus({ account, membership, promptKey }) {
       label: t("keyRemove"),
       name: t("keyRemove"),
       warning: signOutWarning(account, membership),
-      disabled: false,
+
       onConfirm: signOut,
     }),
   );
@@ -131,7 +131,7 @@ export function GovernancePage({ about, account, membership, proposals }) {
   const signedIn = Boolean(account?.account) && !guest;
   const openIds = open.map((proposal) => proposal.id).join();
   // A proposal that closes may have changed the policy or the members.
-  const policy = useFetch("v1/policy/settings", 0, openIds);
+  const policy = useFetch("v1/policy/settings", POLL_MILLIS, openIds);
   const members = useFetch(signedIn ? "v1/members" : "", POLL_MILLIS, openIds);
   const member = membership?.member;
   const mayPropose = member?.votes && member.own_key;
@@ -182,6 +182,7 @@ export function GovernancePage({ about, account, membership, proposals }) {
         h("summary", {}, t("allRules")),
         h(PolicyForm, {
           settings: policy.value.settings,
+          readOnly: !mayPropose,
           submitLabel: "propose",
           busy: action.busy,
           requireReason: true,

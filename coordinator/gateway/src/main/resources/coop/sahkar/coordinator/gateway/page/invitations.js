@@ -1,11 +1,12 @@
 // Creates, lists and revokes invitation links.
 
 import { sendJson } from "./api.js";
-import { Copyable, section, Table } from "./controls.js";
+import { Copyable, section } from "./controls.js";
 import { formatNumber, formatTime, t, textForCode } from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { QrCode } from "./qr.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { LongTable } from "./tables.js";
 
 /**
  * @typedef {object} Invitation
@@ -66,12 +67,11 @@ export function Invitations({ operator }) {
       list.reload();
     });
   };
-  const revoke = (/** @type {string} */ id) =>
-    action.run(async () => {
-      await sendJson("DELETE", `v1/invitations/${encodeURIComponent(id)}`);
-      setLatest(latest?.id === id ? null : latest);
-      list.reload();
-    });
+  const revoke = async (/** @type {string} */ id) => {
+    await sendJson("DELETE", `v1/invitations/${encodeURIComponent(id)}`);
+    setLatest(latest?.id === id ? null : latest);
+    list.reload();
+  };
   /** @type {Invitation[]} */
   const invitations = list.value?.data ?? [];
   return section(
@@ -101,10 +101,14 @@ export function Invitations({ operator }) {
     list.error,
     action.error,
     latest && h(NewLink, { invitation: latest }),
-    h(Table, {
+    h(LongTable, {
       name: "invitations",
+      title: t("invitations"),
+      items: invitations,
+      words: ({ id, created_by }) => [created_by, id],
+      findsPeople: operator,
       titles: [t("invitation"), t("createdBy"), t("expires"), t("usesLeft"), ""],
-      rows: invitations.map(({ id, role, created_by, expires_at, uses_left, state }) => {
+      row: ({ id, role, created_by, expires_at, uses_left, state }) => {
         const ended = textForCode("invitation", state);
         return {
           key: id,
@@ -121,12 +125,11 @@ export function Invitations({ operator }) {
               : h(ConfirmButton, {
                   label: t("revoke"),
                   name: t("revokeInvitation", { id }),
-                  disabled: action.busy,
                   onConfirm: () => revoke(id),
                 }),
           ],
         };
-      }),
+      },
     }),
   );
 }

@@ -1,11 +1,12 @@
 // Creates, lists and revokes API keys.
 
 import { sendJson, withReason } from "./api.js";
-import { Copyable, section, Table } from "./controls.js";
+import { Copyable, section } from "./controls.js";
 import { bidiIsolate, formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
+import { LongTable } from "./tables.js";
 
 /**
  * @typedef {object} Key
@@ -20,6 +21,7 @@ import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
  * @property {number | null} revoked_at
  */
 
+const POLL_MILLIS = 60_000;
 const ROLES = /** @type {const} */ (["member", "service", "operator"]);
 
 /** @param {string} name empty if the pool does not know who created the key */
@@ -27,8 +29,8 @@ export function describeCreator(name) {
   return name ? t("keyCreatedBy", { who: bidiIsolate(name) }) : t("keyCreatorUnknown");
 }
 
-/** @param {{ onCreated: () => void }} props */
-function NewKeyForm({ onCreated }) {
+/** @param {{ membersDecide: boolean, onCreated: () => void }} props members appoint operators */
+function NewKeyForm({ membersDecide, onCreated }) {
   const action = useAction();
   const [latest, setLatest] = useState(
     /** @type {{ account: string, secret: string } | null} */ (null),
@@ -60,7 +62,9 @@ function NewKeyForm({ onCreated }) {
         h(
           "select",
           { name: "role" },
-          ROLES.map((role) => h("option", { value: role, key: role }, t(`role_${role}`))),
+          ROLES.filter((role) => !membersDecide || role !== "operator").map((role) =>
+            h("option", { value: role, key: role }, t(`role_${role}`)),
+          ),
         ),
       ),
       h("label", {}, t("keyNote"), h("input", { name: "label", maxLength: 64 })),
@@ -79,12 +83,22 @@ function NewKeyForm({ onCreated }) {
   ];
 }
 
-/** @param {{ membersDecide: boolean }} props */
-export function Keys({ membersDecide }) {
-  const keys = useFetch("v1/keys");
-  const action = useAction();
+/** @param {{ membersDecide: boolean, revision: unknown }} props a change of `revision` reloads them */
+export function Keys({ membersDecide, revision }) {
+  const keys = useFetch("v1/keys", POLL_MILLIS, revision);
   /** @type {Key[]} */
   const apiKeys = keys.value?.data ?? [];
+  const operatorKeys = apiKeys.filter((key) => key.role === "operator" && key.revoked_at === null);
+  const renderRevocation = (/** @type {Key} */ apiKey) =>
+    operatorKeys.length === 1 && operatorKeys[0] === apiKey
+      ? h("small", {}, t("lastOperatorKey"))
+      : h(ConfirmButton, {
+          label: t("revoke"),
+          name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
+          reason: membersDecide ? "required" : "optional",
+          onConfirm: (reason) =>
+            sendJson("DELETE", withReason(`v1/keys/${apiKey.id}`, reason)).then(keys.reload),
+        });
   const row = (/** @type {Key} */ apiKey) => ({
     key: apiKey.id,
     cells: [
@@ -100,30 +114,23 @@ export function Keys({ membersDecide }) {
       t(`role_${apiKey.role}`),
       [formatTime(apiKey.created_at), h("small", {}, describeCreator(apiKey.created_by))],
       apiKey.revoked_at === null
-        ? h(ConfirmButton, {
-            label: t("revoke"),
-            name: t("revokeNamed", { who: apiKey.account, id: apiKey.id }),
-            disabled: action.busy,
-            reason: membersDecide ? "required" : "optional",
-            onConfirm: (reason) =>
-              action.run(async () => {
-                await sendJson("DELETE", withReason(`v1/keys/${apiKey.id}`, reason));
-                keys.reload();
-              }),
-          })
+        ? renderRevocation(apiKey)
         : h("small", {}, t("revoked", { when: formatTime(apiKey.revoked_at) })),
     ],
   });
   return section(
     "keys",
     t("keys"),
-    h(NewKeyForm, { onCreated: keys.reload }),
+    h(NewKeyForm, { membersDecide, onCreated: keys.reload }),
     keys.error,
-    action.error,
-    h(Table, {
+    h(LongTable, {
       name: "keys",
+      title: t("keys"),
+      items: apiKeys,
+      words: ({ account, label, id }) => [account, label, id],
+      findsPeople: true,
       titles: [t("account"), t("role"), t("since"), ""],
-      rows: apiKeys.map(row),
+      row,
     }),
   );
 }

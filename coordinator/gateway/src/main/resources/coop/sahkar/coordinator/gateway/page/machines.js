@@ -13,6 +13,7 @@ import {
 import { h, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
+import { Pagination } from "./tables.js";
 
 const PAGE_SIZE = 25;
 const POLL_MILLIS = 10_000;
@@ -41,7 +42,8 @@ const POLL_MILLIS = 10_000;
  * @property {string} name with its owner
  * @property {boolean} paused
  * @property {number} resumes_at
- * @property {"serving" | "preparing" | "failing" | "unreachable" | "spare" | "waiting" | "leaving" | "excluded" | "away"} doing
+ * @property {"serving" | "preparing" | "failing" | "unreachable" | "spare" | "waiting" | "leaving" | "excluded" | "suspended" | "away"} doing
+ * @property {string} [excluded_with] the machine of its account whose exclusion it shares
  * @property {number} since
  * @property {number} memory_bytes
  * @property {number} card_bytes the part of `memory_bytes` that is GPU memory
@@ -64,6 +66,9 @@ const POLL_MILLIS = 10_000;
 function statusText(machine) {
   if (machine.doing === "away") {
     return describeAbsence(machine);
+  }
+  if (machine.excluded_with) {
+    return t("excludedWith", { name: bidiIsolate(machine.excluded_with) });
   }
   const downloading = machine.parts.filter((part) => part.state === "fetching");
   const done = downloading.reduce((sum, part) => sum + part.bytes_done, 0);
@@ -174,42 +179,10 @@ function MachineRow({ machine, renderActions }) {
   );
 }
 
-/**
- * Shows the visible range of a long list, with Previous and Next buttons.
- * @param {{ page: { total: number, first: number, data: unknown[] }, pageSize: number,
- *     onNavigate: (first: number) => void }} props
- */
-export function Pagination({ page, pageSize, onNavigate }) {
-  const { total, first } = page;
-  const last = first + page.data.length;
-  if (total <= pageSize) {
-    return null;
-  }
-  return h(
-    "p",
-    { class: "pagination" },
-    h(
-      "button",
-      {
-        type: "button",
-        disabled: first === 0,
-        onClick: () => onNavigate(Math.max(0, first - pageSize)),
-      },
-      t("previous"),
-    ),
-    t("pageRange", { first: first + 1, last, total }),
-    h(
-      "button",
-      { type: "button", disabled: last >= total, onClick: () => onNavigate(first + pageSize) },
-      t("next"),
-    ),
-  );
-}
-
 /** The problem states that at least one machine is in. @param {import("./pool.js").Pool} pool */
 function problemStates({ machines }) {
-  const { known, present, failing, unreachable, relayed, excluded } = machines;
-  const counts = { failing, unreachable, relayed, excluded, away: known - present };
+  const { failing, unreachable, relayed, excluded, suspended, away } = machines;
+  const counts = { failing, unreachable, relayed, excluded, suspended, away };
   return /** @type {(keyof typeof counts)[]} */ (Object.keys(counts)).filter(
     (state) => counts[state] > 0,
   );
@@ -222,7 +195,10 @@ function problemStates({ machines }) {
  */
 export function Machines({ pool, revision, renderActions }) {
   const [first, setFirst] = useState(0);
-  const [filter, setFilter] = useState({ name: "", state: "" });
+  const [filter, setFilter] = useState(() => {
+    const link = new URLSearchParams(location.search);
+    return { name: link.get("machine") ?? "", state: link.get("doing") ?? "" };
+  });
   const states = problemStates(pool);
   const selectedState = states.find((state) => state === filter.state);
   const search = selectedState ?? filter.name;

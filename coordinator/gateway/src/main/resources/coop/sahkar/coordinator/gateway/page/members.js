@@ -3,7 +3,7 @@
 import { section } from "./controls.js";
 import { formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
-import { Pagination } from "./machines.js";
+import { fold, Pagination } from "./tables.js";
 
 /**
  * @typedef {Pick<import("./signing.js").Member, "name" | "votes" | "devices" | "replacement">
@@ -25,9 +25,9 @@ function renderMember({ name, devices, replacement }) {
 
 /** @param {{ group: "voters" | "operators" | "candidates", members: ListedMember[] }} props */
 function Group({ group, members }) {
-  const [requested, setFirst] = useState(0);
+  const [first, setFirst] = useState(0);
   const total = members.length;
-  const first = requested < total ? requested : 0;
+
   const data = members.slice(first, first + PAGE_SIZE);
   return [
     h("h3", {}, t(`members_${group}`, { count: total })),
@@ -44,10 +44,22 @@ function renderApplicant({ name, application }) {
 }
 
 /** @param {{ data: ListedMember[], applicants?: Applicant[] }} props */
-export function Members({ data: members, applicants = [] }) {
+export function Members({ data, applicants: allApplicants = [] }) {
+  const [search, setSearch] = useState("");
+  const matches = (/** @type {{ name: string }} */ { name }) => fold(name).includes(fold(search));
+  const members = data.filter(matches);
+  const applicants = allApplicants.filter(matches);
   return section(
     "members",
     t("members"),
+    data.length + allApplicants.length > PAGE_SIZE &&
+      h("input", {
+        type: "search",
+        "aria-label": t("search"),
+        placeholder: t("search"),
+        value: search,
+        onInput: (/** @type {any} */ event) => setSearch(event.target.value),
+      }),
     h(Group, { group: "voters", members: members.filter((member) => member.votes) }),
     h(Group, { group: "operators", members: members.filter((member) => member.operator) }),
     h(Group, { group: "candidates", members: members.filter((member) => !member.votes) }),

@@ -65,7 +65,8 @@ function progressOf(publication, model) {
     });
     return [statusText, done / total];
   }
-  return [t(`publish_${step}`), undefined];
+  const unavailable = step === "served" && !model?.ready && model?.state !== "on_demand";
+  return [t(unavailable ? "publish_unavailable" : `publish_${step}`), undefined];
 }
 
 /** @param {{ publication: Publication, model: Model | undefined, busy: boolean, onStop: () => void }} props */
@@ -103,8 +104,8 @@ function PublicationRow({ publication, model, busy, onStop }) {
   );
 }
 
-/** @param {{ models: Model[] }} props */
-function Publishing({ models }) {
+/** @param {{ models: Model[], membersDecide: boolean }} props */
+function Publishing({ models, membersDecide }) {
   const [busy, setBusy] = useState(false);
   const response = useFetch("v1/publications", busy ? ACTIVE_POLL_MILLIS : IDLE_POLL_MILLIS, busy);
   const input = useRef(/** @type {HTMLInputElement | null} */ (null));
@@ -116,21 +117,21 @@ function Publishing({ models }) {
   useEffect(() => setBusy(publications.some(isInProgress)), [response.value]);
   const publish = async (/** @type {any} */ event) => {
     event.preventDefault();
-    const form = event.target;
+    const { model, replace, withoutDraft } = event.target.elements;
     const request = {
-      model: form.elements.model.value,
-      replace: form.elements.replace.checked,
-      without_draft: form.elements.withoutDraft.checked,
+      model: model.value,
+      replace: replace.checked,
+      without_draft: withoutDraft.checked,
     };
     if (await action.run(() => sendJson("POST", "v1/publications", request))) {
-      form.reset();
+      event.target.reset();
       response.reload();
     }
   };
   const finished = publications
     .filter((publication) => !isInProgress(publication))
     .slice(0, MAX_FINISHED_SHOWN);
-  return [
+  const form = [
     h("h3", {}, t("publish")),
     h("p", {}, t("publishIntro"), " ", t(files.length > 0 ? "publishFiles" : "publishNoFiles")),
     h(
@@ -170,6 +171,9 @@ function Publishing({ models }) {
       ),
       h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),
+  ];
+  return [
+    !membersDecide && form,
     action.error,
     response.error,
     h(
@@ -189,14 +193,15 @@ function Publishing({ models }) {
         }),
       ),
     ),
-    h(WhatFits, {
-      onChoose: (reference) => {
-        if (input.current) {
-          input.current.value = reference;
-          input.current.focus();
-        }
-      },
-    }),
+    !membersDecide &&
+      h(WhatFits, {
+        onChoose: (reference) => {
+          if (input.current) {
+            input.current.value = reference;
+            input.current.focus();
+          }
+        },
+      }),
   ];
 }
 
@@ -249,18 +254,15 @@ export function Models({ models, membersDecide, atOnce }) {
                 : t(atOnce ? "removeModelNamed" : "withdrawNamed", { model: model.name }),
               reason: atOnce ? undefined : "optional",
               warning: atOnce && !withdrawn ? t("removeModelWarning") : undefined,
-              disabled: action.busy,
               onConfirm: (reason) =>
-                action.run(() =>
-                  withdrawn
-                    ? sendJson("DELETE", withReason(path, reason))
-                    : sendJson("POST", withReason(path, reason), {}),
-                ),
+                withdrawn
+                  ? sendJson("DELETE", withReason(path, reason))
+                  : sendJson("POST", withReason(path, reason), {}),
             }),
         );
       }),
     ),
     action.error,
-    h(Publishing, { models }),
+    h(Publishing, { models, membersDecide }),
   );
 }

@@ -1,15 +1,17 @@
 // The operators' tools against abuse: the lockdown, the notice, users' reports and address blocks.
 
 import { sendJson, withReason } from "./api.js";
-import { section, Table } from "./controls.js";
+import { section } from "./controls.js";
 import { formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { REPORT_CATEGORIES } from "./message.js";
-import { durationField, PeopleAction } from "./people.js";
+import { durationField, durationOptions, PeopleAction } from "./people-actions.js";
 import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
+import { LongTable } from "./tables.js";
 
 /** @typedef {{ id: string, network: string | null, reason: string, expires_at: number }} Block */
-/** @typedef {{ donor: string, guest: boolean, reports: number, reporters: number, categories: Record<string, number>, last_at: number }} DonorReports */
+/** @typedef {{ donor: string, guest: boolean, reports: number, reporters: number, categories: Record<string, number>, last_at: number,
+ *     state: "active" | "suspended" | "deleted", network: string | null }} DonorReports */
 
 const POLL_MILLIS = 15_000;
 const MAX_NOTICE_CHARS = 500;
@@ -20,13 +22,11 @@ function reloadAbout() {
 
 function Lockdown() {
   const { value: lockdown, error, reload } = useFetch("v1/lockdown", POLL_MILLIS);
-  const action = useAction();
-  const run = (/** @type {() => Promise<unknown>} */ request) =>
-    action.run(() => request().then(reload).then(reloadAbout));
+  const run = (/** @type {Promise<unknown>} */ request) => request.then(reload).then(reloadAbout);
   /** @param {string} reason @param {Record<string, string>} values */
   const start = (reason, { within }) => {
     const since = Number(within) > 0 ? Math.floor(Date.now() / 1000) - Number(within) : undefined;
-    run(() => sendJson("POST", "v1/lockdown", { reason, since }));
+    return run(sendJson("POST", "v1/lockdown", { reason, since }));
   };
   return section(
     "lockdown",
@@ -40,26 +40,28 @@ function Lockdown() {
         t("lockdownActive", { accounts: lockdown.accounts, machines: lockdown.machines }),
         " ",
         h("bdi", {}, t("entryReason", { reason: lockdown.reason })),
+        " ",
+        h("a", { href: "operate?people&state=locked_out" }, t("showAccounts")),
       ),
       h(ConfirmButton, {
         label: t("lockdownEnd"),
         name: t("lockdownEnd"),
         warning: t("lockdownEndWarning"),
-        disabled: action.busy,
         reason: "optional",
-        onConfirm: (reason) => run(() => sendJson("DELETE", withReason("v1/lockdown", reason))),
+        onConfirm: (reason) => run(sendJson("DELETE", withReason("v1/lockdown", reason))),
       }),
     ],
     lockdown?.active === false &&
       h(ConfirmButton, {
         label: t("lockdownStart"),
         name: t("lockdownStart"),
-        disabled: action.busy,
         reason: "required",
-        fields: durationField("within", t("lockdownWithin"), t("lockdownAll")),
+        fields: durationField("within", t("lockdownWithin"), [
+          durationOptions(),
+          h("option", { value: 0 }, t("lockdownAll")),
+        ]),
         onConfirm: start,
       }),
-    action.error,
   );
 }
 
@@ -101,17 +103,30 @@ function NoticeEditor({ notice }) {
 /** @param {{ membersDecide: boolean }} props */
 function Reports({ membersDecide }) {
   const list = useFetch("v1/reports", POLL_MILLIS);
-  const suspended = useFetch("v1/people?suspended=true", POLL_MILLIS);
+
   /** @type {DonorReports[]} */
   const donors = list.value?.data ?? [];
-  const isSuspended = (/** @type {string} */ name) =>
-    suspended.value?.data.some((/** @type {{ name: string }} */ person) => person.name === name);
+
   const row = (
-    /** @type {DonorReports} */ { donor, guest, reports, reporters, categories, last_at },
+    /** @type {DonorReports} */ {
+      donor,
+      guest,
+      reports,
+      reporters,
+      categories,
+      last_at,
+      state,
+      network,
+    },
   ) => ({
     key: donor,
     cells: [
-      [h("bdi", {}, donor), guest && [" ", h("span", { class: "state" }, t("roleName_guest"))]],
+      [
+        h("bdi", {}, donor),
+        guest && [" ", h("span", { class: "state" }, t("roleName_guest"))],
+        network &&
+          h("small", {}, h("a", { href: `operate?people&network=${network}` }, t("sameNetwork"))),
+      ],
       formatNumber(reporters),
       [
         formatNumber(reports),
@@ -124,8 +139,8 @@ function Reports({ membersDecide }) {
         ),
       ],
       formatTime(last_at),
-      isSuspended(donor)
-        ? h("span", { class: "bad" }, t("suspended"))
+      state !== "active"
+        ? h("span", { class: "bad" }, t(state))
         : guest &&
           h(
             "div",
@@ -135,7 +150,7 @@ function Reports({ membersDecide }) {
               selection: { names: [donor] },
               guests: true,
               membersDecide,
-              onDone: suspended.reload,
+              onDone: list.reload,
             }),
           ),
     ],
@@ -146,10 +161,14 @@ function Reports({ membersDecide }) {
     h("p", {}, t("reportsIntro")),
     list.error,
     list.value && donors.length === 0 && h("p", { class: "muted" }, t("reportsNone")),
-    h(Table, {
+    h(LongTable, {
       name: "reports",
+      title: t("reports"),
+      items: donors,
+      words: ({ donor }) => [donor],
+      findsPeople: true,
       titles: [t("donor"), t("reporters"), t("reports"), t("lastReport"), ""],
-      rows: donors.map(row),
+      row,
     }),
   );
 }
@@ -182,11 +201,8 @@ function Blocks() {
       h(ConfirmButton, {
         label: t("unblock"),
         name: `${t("unblock")}: ${network ?? id}`,
-        disabled: action.busy,
         onConfirm: () =>
-          action.run(() =>
-            sendJson("DELETE", `v1/blocks/${encodeURIComponent(id)}`).then(list.reload),
-          ),
+          sendJson("DELETE", `v1/blocks/${encodeURIComponent(id)}`).then(list.reload),
       }),
     ],
   });
@@ -214,10 +230,13 @@ function Blocks() {
     ),
     list.error,
     action.error,
-    h(Table, {
+    h(LongTable, {
       name: "blocks",
+      title: t("blocks"),
+      items: blocks,
+      words: ({ id, network, reason }) => [id, network, reason],
       titles: [t("blockNetwork"), t("blockReason"), t("expires"), ""],
-      rows: blocks.map(row),
+      row,
     }),
   );
 }

@@ -9,7 +9,7 @@ import { AccountStatus } from "./governance.js";
 import { t } from "./i18n.js";
 import { Invitations } from "./invitations.js";
 import { Keys } from "./keys.js";
-import { h, useState } from "./lib.js";
+import { h, useRef, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
 import { Moderation } from "./moderation.js";
@@ -31,12 +31,13 @@ const SECTIONS = /** @type {const} */ ([
   "backup",
 ]);
 
+const POLICY_POLL_MILLIS = 30_000;
+
 /**
- * @param {{ about: boolean, revision: unknown }} props whether to edit the pool's description or all
- *     other settings; a change of `revision` loads them again
+ * @param {{ about: boolean, policy: ReturnType<typeof useFetch> }} props whether to edit the pool's
+ *     description or all other settings
  */
-function PolicyEditor({ about, revision }) {
-  const policy = useFetch("v1/policy/settings", 0, revision);
+function PolicyEditor({ about, policy }) {
   const action = useAction();
   const settings = policy.value?.settings;
   return section(
@@ -71,7 +72,6 @@ function PolicyEditor({ about, revision }) {
 
 /** @param {{ pool: import("./pool.js").Pool, membersDecide: boolean }} props */
 function Workers({ pool, membersDecide }) {
-  const action = useAction();
   const [completedActions, setCompletedActions] = useState(0);
   const renderAction = (/** @type {import("./machines.js").Machine} */ machine) => {
     const machineName = machine.name;
@@ -79,16 +79,19 @@ function Workers({ pool, membersDecide }) {
     const handlerFor =
       (/** @type {(reason: string) => Promise<unknown>} */ request) =>
       (/** @type {string} */ reason) =>
-        action.run(async () => {
-          await request(reason);
-          setCompletedActions((count) => count + 1);
-        });
+        request(reason).then(() => setCompletedActions((count) => count + 1));
+    if (machine.doing === "suspended") {
+      const query = new URLSearchParams({ search: machine.machine });
+      return h("a", { href: `operate?people&${query}` }, t("showAccount"));
+    }
+    if (machine.excluded_with) {
+      return null;
+    }
     if (machine.doing === "excluded") {
       return h(ConfirmButton, {
         key: "readmit",
         label: t("readmit"),
         name: `${t("readmit")}: ${machineName}`,
-        disabled: action.busy,
         reason: membersDecide ? "required" : "optional",
         onConfirm: handlerFor((reason) =>
           sendJson("DELETE", withReason(`${path}/exclusion`, reason)),
@@ -99,22 +102,17 @@ function Workers({ pool, membersDecide }) {
       ? h(ConfirmButton, {
           label: t("forget"),
           name: t("forgetNamed", { who: machineName }),
-          disabled: action.busy,
           reason: "optional",
           onConfirm: handlerFor((reason) => sendJson("DELETE", withReason(path, reason))),
         })
       : h(ConfirmButton, {
           label: t("exclude"),
           name: t("excludeNamed", { who: machineName }),
-          disabled: action.busy,
           reason: "required",
           onConfirm: handlerFor((reason) => sendJson("POST", `${path}/exclusion`, { reason })),
         });
   };
-  return [
-    h(Machines, { pool, revision: completedActions, renderActions: renderAction }),
-    action.error,
-  ];
+  return h(Machines, { pool, revision: completedActions, renderActions: renderAction });
 }
 
 function Backup() {
@@ -138,28 +136,38 @@ function Backup() {
 /** @param {{ about: import("./about.js").About, pool: import("./pool.js").Pool }} props */
 function Sections({ about, pool }) {
   const [selected, select] = useSection(SECTIONS);
-  const policy = useFetch("v1/policy/settings", 0, selected);
+  const policy = useFetch(
+    "v1/policy/settings",
+    POLICY_POLL_MILLIS,
+    [selected, about.open_signup].join(),
+  );
+  // A large pool's keys are megabytes, so they load on the first visit of their section.
+  const visitedPeople = useRef(false);
+  visitedPeople.current ||= selected === "people";
+  const [peopleChanges, setPeopleChanges] = useState(0);
+  const onChanged = () => setPeopleChanges((count) => count + 1);
   const membersDecide = policy.value?.settings["votes.members_decide"] === "on";
   const atOnce = policy.value?.settings["pool.withdrawal_notice_seconds"] === "0";
   const content = {
     overview: [
       h(Checklist, { pool, revision: selected }),
       h(AtAGlance, { pool }),
-      h(Findings, { pool }),
+      h(Findings, { pool, membersDecide }),
     ],
-    people: [
-      selected === "people" && h(People, { settings: policy.value?.settings ?? {}, membersDecide }),
+    people: visitedPeople.current && [
+      selected === "people" &&
+        h(People, { settings: policy.value?.settings ?? {}, membersDecide, onChanged }),
       h(Invitations, { operator: true }),
       h(UsageByPerson, {}),
-      h(Keys, { membersDecide }),
+      h(Keys, { membersDecide, revision: peopleChanges }),
     ],
     moderation: selected === "moderation" && h(Moderation, { about, membersDecide }),
     models: h(Models, { models: pool.models, membersDecide, atOnce }),
     machines: h(Workers, { pool, membersDecide }),
     settings: [
-      h(PolicyEditor, { about: true, revision: null }),
+      h(PolicyEditor, { about: true, policy }),
       h(OpenPool, { about, pool, membersDecide }),
-      h(PolicyEditor, { about: false, revision: about.open_signup }),
+      h(PolicyEditor, { about: false, policy }),
     ],
     backup: h(Backup, {}),
   };

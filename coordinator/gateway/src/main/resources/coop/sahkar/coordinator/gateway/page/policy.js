@@ -83,9 +83,10 @@ function formatChangeCount(count) {
 
 /**
  * One setting. `current` is the value in effect, `value` the edited one.
- * @param {{ name: string, current: string, value: string, onChange: (value: string) => void }} props
+ * @param {{ name: string, current: string, value: string, disabled?: boolean,
+ *     onChange: (value: string) => void }} props
  */
-function Field({ name, current, value, onChange }) {
+function Field({ name, current, value, disabled, onChange }) {
   const isText = isAboutSetting(name) || name.startsWith("aliases.");
   const isTerms = name === "about.terms";
   const isToggle = !isText && (current === "on" || current === "off");
@@ -101,7 +102,12 @@ function Field({ name, current, value, onChange }) {
     isToggle
       ? h(
           "select",
-          { id: name, value, onChange: (/** @type {any} */ event) => onChange(event.target.value) },
+          {
+            id: name,
+            value,
+            disabled,
+            onChange: (/** @type {any} */ event) => onChange(event.target.value),
+          },
           ["on", "off"].map((option) =>
             h("option", { value: option, key: option }, t(/** @type {TextKey} */ (option))),
           ),
@@ -109,6 +115,7 @@ function Field({ name, current, value, onChange }) {
       : h(isTerms ? "textarea" : "input", {
           id: name,
           rows: isTerms ? 4 : undefined,
+          readOnly: disabled,
           value,
           class: isText ? "text" : undefined,
           dir: "auto",
@@ -123,9 +130,9 @@ function Field({ name, current, value, onChange }) {
 /**
  * Edits all settings in place. Edits are kept until they have been saved.
  * @param {{ settings: Settings, submitLabel: TextKey, busy: boolean, requireReason: boolean,
- *     onSave: (changed: Settings, reason: string) => Promise<boolean> }} props
+ *     readOnly?: boolean, onSave: (changed: Settings, reason: string) => Promise<boolean> }} props
  */
-export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave }) {
+export function PolicyForm({ settings, submitLabel, busy, requireReason, readOnly, onSave }) {
   const [edits, setEdits] = useState(/** @type {Settings} */ ({}));
   const [reason, setReason] = useState("");
   const changed = Object.fromEntries(
@@ -167,6 +174,7 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
               name,
               current,
               value: edits[name] ?? current,
+              disabled: readOnly,
               onChange: (value) => setEdits({ ...edits, [name]: value }),
             }),
           ),
@@ -177,6 +185,8 @@ export function PolicyForm({ settings, submitLabel, busy, requireReason, onSave 
       h(
         "div",
         { class: "apply" },
+        changed["votes.members_decide"] === "on" &&
+          h("strong", { class: "warning", role: "alert" }, t("handOverWarning")),
         h("input", {
           "aria-label": reasonLabel,
           placeholder: reasonLabel,

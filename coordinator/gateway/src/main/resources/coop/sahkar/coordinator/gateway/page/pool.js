@@ -61,7 +61,7 @@ import { Machines } from "./machines.js";
  * @property {number} waiting
  * @property {{ known: number, present: number, failing: number, unreachable: number,
  *     relayed: number, excluded: number, quarantined: number, disputed: number,
- *     lent_bytes: number }} machines
+ *     suspended: number, away: number, lent_bytes: number }} machines
  * @property {Model[]} models
  * @property {import("./capacity.js").AbsentMachine[]} absent
  * @property {Record<string, number> | null} owners their numbers of machines; null for visitors

@@ -2,7 +2,7 @@
 
 import { sendJson } from "./api.js";
 import { ModelFit } from "./capacity.js";
-import { bidiIsolate, formatNumber, formatTime, t } from "./i18n.js";
+import { bidiIsolate, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { describeChange } from "./policy.js";
 import { describeMotion, RecordEntry } from "./record-entry.js";
@@ -22,7 +22,6 @@ import { CAN_SIGN, leafHash, submitStatement } from "./signing.js";
  * @property {number} no
  * @property {number} members
  * @property {number} votes_needed
- * @property {number | null} log_index
  * @property {boolean} may_vote
  * @property {boolean | null} own_vote
  * @property {string} kind
@@ -222,7 +221,5 @@ export function Proposal({ listed, signedIn, membership, onVoted }) {
         { class: "muted" },
         t(proposal.kind === "approve_key" ? "approveKeyExcluded" : "joinedAfterProposal"),
       ),
-    proposal.log_index !== null &&
-      h("p", { class: "muted" }, t("inLog", { index: formatNumber(proposal.log_index) })),
   );
 }

@@ -4,12 +4,24 @@ import { section } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { RecordEntry } from "./record-entry.js";
-import { ConfirmButton, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, useFetch } from "./requests.js";
 
 /** Opens a proposal; null if the user may not. @typedef {((body: object) => Promise<void>) | null} Propose */
 
 const PAGE_SIZE = 15;
 const POLL_MILLIS = 30_000;
+
+const ROUTINE = "sign_up,issue_token,enrol_node,remove_node";
+
+/** The choices of what the list shows, with the query of each. */
+const KINDS = {
+  decisions: { skip: `ballot,posting,${ROUTINE}` },
+  votes: { only: "proposal,result" },
+  actions: { only: "action", skip: ROUTINE },
+  members: { only: "member_joined,member_left,appoint,recall,admit_account" },
+  routine: { only: ROUTINE },
+  all: {},
+};
 
 /** The actions that OverturnRules.java can undo. */
 const REVERSIBLE_ACTIONS = [
@@ -37,7 +49,6 @@ const REVERSIBLE_ACTIONS = [
 
 /** @param {{ index: number, entry: import("./record-entry.js").Entry, propose: Propose }} props */
 function Row({ index, entry, propose }) {
-  const action = useAction();
   const reversible =
     entry.type === "replacement_requested" ||
     (!entry.proposal && REVERSIBLE_ACTIONS.includes(entry.action));
@@ -52,28 +63,27 @@ function Row({ index, entry, propose }) {
         label: t("overturn"),
         name: `${t("overturn")} #${index}`,
         reason: "required",
-        disabled: action.busy,
-        onConfirm: (why) => action.run(() => propose({ kind: "overturn", subject, why })),
+
+        onConfirm: (why) => propose({ kind: "overturn", subject, why }),
       }),
-    action.error,
   );
 }
 
 /** @param {{ revision: string, propose: Propose }} props */
 function Entries({ revision, propose }) {
-  const [showAll, setShowAll] = useState(false);
+  const [kind, setKind] = useState(/** @type {keyof typeof KINDS} */ ("decisions"));
   // The `before` index of each page that the user has turned to.
   const [cursors, setCursors] = useState(/** @type {number[]} */ ([]));
   const query = new URLSearchParams({
     limit: String(PAGE_SIZE),
-    ...(!showAll && { skip: "ballot,posting" }),
+    ...KINDS[kind],
     ...(cursors.length > 0 && { before: String(cursors.at(-1)) }),
   });
   const { value: page, error } = useFetch(`v1/record?${query}`, POLL_MILLIS, revision);
   /** @type {{ index: number, entry: string }[]} */
   const entries = page?.data ?? [];
-  const toggle = () => {
-    setShowAll(!showAll);
+  const onChange = (/** @type {any} */ event) => {
+    setKind(event.target.value);
     setCursors([]);
   };
   /** @param {string} label @param {boolean} disabled @param {number[]} target */
@@ -83,9 +93,19 @@ function Entries({ revision, propose }) {
     h(
       "label",
       {},
-      h("input", { type: "checkbox", checked: showAll, onChange: toggle }),
+      t("recordKind"),
       " ",
-      t("recordShowAll"),
+      h(
+        "select",
+        { value: kind, onChange },
+        Object.keys(KINDS).map((value) =>
+          h(
+            "option",
+            { key: value, value },
+            t(/** @type {import("./i18n.js").TextKey} */ (`recordKind_${value}`)),
+          ),
+        ),
+      ),
     ),
     error,
     h(

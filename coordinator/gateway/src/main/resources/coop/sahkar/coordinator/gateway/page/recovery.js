@@ -94,21 +94,29 @@ export function NewRecoveryCode({ created, onSaved }) {
   );
 }
 
-/** @param {boolean} replaces @param {boolean} disabled @param {() => void} create */
-function renderCreateButton(replaces, disabled, create) {
+/** @param {{ replaces: boolean, create: () => Promise<unknown> }} props */
+function CreateButton({ replaces, create }) {
+  const action = useAction();
   return replaces
     ? h(ConfirmButton, {
         label: t("recoveryReplace"),
         name: t("recoveryReplace"),
         warning: t("recoveryReplaceConfirm"),
-        disabled,
         onConfirm: create,
       })
-    : h(
-        "button",
-        { type: "button", class: "primary", disabled, onClick: create },
-        t("recoveryCreate"),
-      );
+    : [
+        h(
+          "button",
+          {
+            type: "button",
+            class: "primary",
+            disabled: action.busy,
+            onClick: () => action.run(create),
+          },
+          t("recoveryCreate"),
+        ),
+        action.error,
+      ];
 }
 
 /**
@@ -117,13 +125,11 @@ function renderCreateButton(replaces, disabled, create) {
  *     onCreated?: () => void }} props `initial` is the code from sign-up
  */
 export function GuestRecoveryCode({ name, baseUrl, exists, initial = "", onCreated }) {
-  const action = useAction();
   const [code, setCode] = useState(initial);
-  const create = () =>
-    action.run(async () => {
-      setCode((await sendJson("POST", "v1/account/recovery-code", {})).recovery_code);
-      onCreated?.();
-    });
+  const create = async () => {
+    setCode((await sendJson("POST", "v1/account/recovery-code", {})).recovery_code);
+    onCreated?.();
+  };
   return section(
     "recovery",
     t("recoveryCode"),
@@ -134,28 +140,23 @@ export function GuestRecoveryCode({ name, baseUrl, exists, initial = "", onCreat
           "p",
           {},
           exists && `${t("recoveryExists")} `,
-          renderCreateButton(exists, action.busy, create),
+          h(CreateButton, { replaces: exists, create }),
         ),
-    action.error,
   );
 }
 
-/** @param {{ membership: Membership }} props */
-export function RecoveryCode({ membership }) {
+/** @param {{ membership: Membership, hasSignUpCode?: boolean }} props */
+export function RecoveryCode({ membership, hasSignUpCode = false }) {
   const { member, signs, reload } = membership;
-  const action = useAction();
   const [created, setCreated] = useState(/** @type {NewCode | null} */ (null));
   if (member.recovery_code === undefined) {
     return null;
   }
-  const create = () =>
-    action
-      .run(async () => {
-        const registered = await registerSeed("recovery_code");
-        setCreated({ ...registered, code: await formatRecoveryCode(registered.seed) });
-      })
-      .then(reload);
-  const button = renderCreateButton(Boolean(member.recovery_code), action.busy, create);
+  const create = async () => {
+    const registered = await registerSeed("recovery_code").finally(reload);
+    setCreated({ ...registered, code: await formatRecoveryCode(registered.seed) });
+  };
+  const button = h(CreateButton, { replaces: Boolean(member.recovery_code), create });
   return section(
     "recovery",
     t("recoveryCode"),
@@ -166,9 +167,9 @@ export function RecoveryCode({ membership }) {
           "p",
           {},
           member.recovery_code && `${t("recoveryExists")} `,
+          hasSignUpCode && !member.recovery_code && `${t("recoveryFromSignUp")} `,
           signs ? button : t("recoveryNeedsDevice"),
         ),
-    action.error,
   );
 }
 

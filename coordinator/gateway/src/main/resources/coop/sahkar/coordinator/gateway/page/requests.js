@@ -6,6 +6,8 @@ import { focusOnMount, h, useEffect, useState } from "./lib.js";
 
 export const MAX_REASON_CHARS = 500;
 
+const RETRY_MILLIS = 3_000;
+
 /** A failure in the browser, as opposed to a failed request. */
 export class LocalError extends Error {
   /** @param {import("./i18n.js").TextKey} textKey */
@@ -31,8 +33,11 @@ export function renderApiError(message, code) {
   );
 }
 
-/** @param {unknown} error */
-function renderError(error) {
+/**
+ * @param {unknown} error
+ * @param {import("./i18n.js").TextKey} unanswered the text if the coordinator has not answered
+ */
+function renderError(error, unanswered) {
   if (error === null) {
     return null;
   }
@@ -41,64 +46,94 @@ function renderError(error) {
     : h(
         "p",
         { class: "error", role: "alert" },
-        t(error instanceof LocalError ? error.textKey : "coordinatorOffline"),
+        t(error instanceof LocalError ? error.textKey : unanswered),
       );
 }
 
 /** @param {unknown} error */
+export function isUnauthorized(error) {
+  return error instanceof ApiError && error.status === 401;
+}
+
+/** @param {unknown} error */
 function promptForKeyIfUnauthorized(error) {
-  if (error instanceof ApiError && error.status === 401) {
+  if (isUnauthorized(error)) {
     dispatchEvent(new Event("sahkar-key-required"));
   }
 }
 
 /**
- * Fetches JSON from a path, and fetches it again when the API key is set or removed.
+ * Keeps the JSON of a path fresh. It is fetched again when the API key is set or removed, when a
+ * polling page becomes visible, and soon after the coordinator has failed.
  * @param {string} path empty to fetch nothing
- * @param {number} [pollMillis] the polling interval; no polling by default
+ * @param {number | ((response: any) => number)} [pollMillis] the polling interval; none by default
  * @param {unknown} [dependency] a value whose change triggers a new fetch
- * @returns {{ value: any, error: any, reload: () => void }} `value` is null until loaded;
- *     `error` is the rendered error
+ * @returns {{ value: any, failure: unknown, reload: () => void }} `value` is null until loaded,
+ *     and outlasts a failure
  */
-export function useFetch(path, pollMillis = 0, dependency = null) {
+export function useResource(path, pollMillis = 0, dependency = null) {
   const [value, setValue] = useState(/** @type {any} */ (null));
-  const [error, setError] = useState(/** @type {unknown} */ (null));
+  const [failure, setFailure] = useState(/** @type {unknown} */ (null));
   const [attempt, setAttempt] = useState(0);
   const reload = () => setAttempt((count) => count + 1);
   useEffect(() => {
-    let active = path !== "";
-    const load = () =>
-      getJson(path).then(
-        (response) => {
-          if (active) {
-            setValue(response);
-            setError(null);
-          }
-        },
-        (failure) => {
-          if (active) {
-            setError(failure);
-            promptForKeyIfUnauthorized(failure);
-          }
-        },
-      );
-    if (active) {
-      load();
-    } else {
+    if (path === "") {
       setValue(null);
+      setFailure(null);
+      return undefined;
     }
-    const timer =
-      active && pollMillis ? setInterval(() => document.hidden || load(), pollMillis) : undefined;
+    const controller = new AbortController();
+    const { signal } = controller;
+    /** @type {ReturnType<typeof setTimeout> | undefined} */
+    let timer;
+    const loadWhenVisible = () => {
+      if (document.hidden) {
+        document.addEventListener("visibilitychange", load, { once: true, signal });
+      } else {
+        load();
+      }
+    };
+    const load = async () => {
+      const [response, error] = await getJson(path).then(
+        (json) => [json, null],
+        (thrown) => [null, thrown],
+      );
+      if (signal.aborted) {
+        return;
+      }
+      setFailure(error);
+      setValue((/** @type {unknown} */ last) => response ?? last);
+      const refused = error instanceof ApiError && error.status < 500;
+      const interval = typeof pollMillis === "number" ? pollMillis : pollMillis(response);
+      const delay = error && !refused ? RETRY_MILLIS : interval;
+      if (delay > 0 && !isUnauthorized(error)) {
+        timer = setTimeout(loadWhenVisible, delay);
+      }
+    };
+    load();
     return () => {
-      active = false;
-      clearInterval(timer);
+      controller.abort();
+      clearTimeout(timer);
     };
   }, [path, pollMillis, attempt, dependency]);
   useEffect(() => {
     addEventListener("sahkar-key-set", reload);
     return () => removeEventListener("sahkar-key-set", reload);
   }, []);
-  return { value, error: renderError(error), reload };
+  return { value, failure, reload };
+}
+
+/**
+ * Like `useResource`, for content: it renders the error, and asks for a missing API key.
+ * @param {string} path
+ * @param {number} [pollMillis]
+ * @param {unknown} [dependency]
+ * @returns {{ value: any, error: any, reload: () => void }}
+ */
+export function useFetch(path, pollMillis = 0, dependency = null) {
+  const { value, failure, reload } = useResource(path, pollMillis, dependency);
+  useEffect(() => promptForKeyIfUnauthorized(failure), [failure]);
+  return { value, error: renderError(failure, "coordinatorOffline"), reload };
 }
 
 /**
@@ -123,7 +158,7 @@ export function useAction() {
       setBusy(false);
     }
   };
-  return { busy, error: renderError(error), run };
+  return { busy, error: renderError(error, "actionUnanswered"), run };
 }
 
 /** The `reason` field of an operator's form. @param {{ required?: boolean }} props */
@@ -143,68 +178,56 @@ export function ReasonInput({ required = false }) {
 
 /** @param {HTMLElement | null} form */
 function focusFirstField(form) {
-  focusOnMount(form?.querySelector("input, select") ?? null);
+  focusOnMount(form?.querySelector("input, select, button") ?? null);
 }
 
 /**
- * A button that asks for confirmation, for actions that are hard or impossible to undo.
- * @param {{ label: string, name: string, warning?: string, disabled: boolean,
+ * A button that asks for confirmation, for actions that are hard or impossible to undo. If the
+ * action fails, the form stays open with its error and with what was typed.
+ * @param {{ label: string, name: string, warning?: import("./lib.js").Children,
  *     reason?: "optional" | "required", fields?: import("./lib.js").Children,
- *     onConfirm: (reason: string, values: Record<string, string>) => void }} props `name` is the
+ *     onConfirm: (reason: string, values: Record<string, string>) => unknown }} props `name` is the
  *     accessible name; `reason` asks for a reason for the public record, after the other `fields`
  */
-export function ConfirmButton({ label, name, warning, disabled, reason, fields, onConfirm }) {
+export function ConfirmButton({ label, name, warning, reason, fields, onConfirm }) {
   const [step, setStep] = useState(/** @type {"" | "confirming" | "closed"} */ (""));
-  const cancel = h("button", { type: "button", onClick: () => setStep("closed") }, t("cancel"));
-  if (step === "confirming" && reason) {
-    const onSubmit = (/** @type {any} */ event) => {
-      event.preventDefault();
-      setStep("closed");
-      const values = /** @type {Record<string, string>} */ (
-        Object.fromEntries(new FormData(event.target))
-      );
-      onConfirm(values.reason.trim(), values);
-    };
-    return h(
-      "form",
-      { class: "fields", onSubmit, ref: focusFirstField },
-      warning && h("strong", { class: "warning", role: "alert" }, warning),
-      fields,
-      h(ReasonInput, { required: reason === "required" }),
-      h("button", { class: "danger", disabled }, t("confirm")),
-      cancel,
-    );
+  if (step === "confirming") {
+    const onClose = () => setStep("closed");
+    return h(Confirmation, { warning, reason, fields, onConfirm, onClose });
   }
-  return step === "confirming"
-    ? h(
-        "span",
-        { class: "confirm" },
-        warning && h("strong", { role: "alert" }, warning),
-        h(
-          "button",
-          {
-            type: "button",
-            class: "danger",
-            ref: focusOnMount,
-            disabled,
-            onClick: () => {
-              setStep("closed");
-              onConfirm("", {});
-            },
-          },
-          t("confirm"),
-        ),
-        cancel,
-      )
-    : h(
-        "button",
-        {
-          type: "button",
-          ref: step === "closed" ? focusOnMount : undefined,
-          "aria-label": name,
-          disabled,
-          onClick: () => setStep("confirming"),
-        },
-        label,
-      );
+  return h(
+    "button",
+    {
+      type: "button",
+      ref: step === "closed" ? focusOnMount : undefined,
+      "aria-label": name,
+      onClick: () => setStep("confirming"),
+    },
+    label,
+  );
+}
+
+/** @param {Omit<Parameters<typeof ConfirmButton>[0], "label" | "name"> & { onClose: () => void }} props */
+function Confirmation({ warning, reason, fields, onConfirm, onClose }) {
+  const action = useAction();
+  const onSubmit = async (/** @type {any} */ event) => {
+    event.preventDefault();
+    const values = /** @type {Record<string, string>} */ (
+      Object.fromEntries(new FormData(event.target))
+    );
+    const confirm = async () => onConfirm(values.reason?.trim() ?? "", values);
+    if (!action.busy && (await action.run(confirm))) {
+      onClose();
+    }
+  };
+  return h(
+    "form",
+    { class: reason ? "fields" : "confirm", onSubmit, ref: focusFirstField },
+    warning && h("strong", { class: reason && "warning", role: "alert" }, warning),
+    fields,
+    reason && h(ReasonInput, { required: reason === "required" }),
+    h("button", { class: "danger", "aria-busy": action.busy }, t("confirm")),
+    h("button", { type: "button", onClick: onClose }, t("cancel")),
+    action.error,
+  );
 }

@@ -1,7 +1,8 @@
 // Signs in with an API key, this browser's signing key, a recovery code or a device link.
 
 import { HowToJoin } from "./about.js";
-import { getApiKey, isValidKey, postAnonymously, setApiKey } from "./api.js";
+import { isValidKey, postAnonymously, setApiKey } from "./api.js";
+import { Copyable } from "./controls.js";
 import { bidiIsolate, t } from "./i18n.js";
 import { focusOnMount, h, useEffect, useState } from "./lib.js";
 import { LocalError, useAction } from "./requests.js";
@@ -58,7 +59,7 @@ async function redeemRecoveryCode(seed) {
 async function resolveCredential(entered) {
   const text = /sk-sahkar-[\w-]*/.exec(entered)?.[0] ?? entered; // without quotes or "Bearer"
   // Only API keys are sent: anything else may be a mistyped recovery code.
-  if (text === "" || (text.startsWith("sk-") && (await isValidKey(text)))) {
+  if (text.startsWith("sk-") && (await isValidKey(text))) {
     return text;
   }
   if (text.startsWith("sk-") || !/(\w{4}\W*){6}/.test(text)) {
@@ -115,6 +116,7 @@ export function SignInForm({ about, onClose }) {
           { tabIndex: -1, ref: focusOnMount },
           h("strong", {}, t("guestRecovered", { name: bidiIsolate(created.name) })),
         ),
+        h(Copyable, { id: "new-key", label: t("keyShownOnce"), text: recovered.key }),
         h(NewRecoveryCode, { created, onSaved: onClose }),
       ]);
       signIn(recovered.key);
@@ -145,7 +147,7 @@ export function SignInForm({ about, onClose }) {
       autocomplete: "current-password",
       "aria-label": t("keyOrCode"),
       placeholder: t("keyOrCode"),
-      defaultValue: getApiKey(),
+      required: true,
     }),
     h("button", { class: "primary", "aria-busy": action.busy }, t("keyUse")),
     h("button", { type: "button", onClick: onClose }, t("cancel")),

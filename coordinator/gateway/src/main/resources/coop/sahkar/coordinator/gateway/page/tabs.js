@@ -11,7 +11,7 @@ import { h, useState } from "./lib.js";
  */
 export function useSection(names) {
   const [selected, setSelected] = useState(
-    () => names.find((name) => location.search === `?${name}`) ?? names[0],
+    () => names.find((name) => new URLSearchParams(location.search).has(name)) ?? names[0],
   );
   const select = (/** @type {Name} */ name) => {
     history.replaceState(history.state, "", `?${name}`);

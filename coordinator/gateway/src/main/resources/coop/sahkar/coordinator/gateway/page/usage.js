@@ -1,12 +1,13 @@
 // What an account has used today, and for operators what everyone has.
 
-import { Figures, section, Table } from "./controls.js";
+import { Figures, section } from "./controls.js";
 import { formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { useFetch } from "./requests.js";
+import { LongTable } from "./tables.js";
 
 const POLL_MILLIS = 5_000;
-const MAX_ACCOUNTS = 100;
+
 const FIELDS = /** @type {const} */ ([
   "tokens_today",
   "tokens_this_minute",
@@ -43,7 +44,7 @@ export function Usage({ limits }) {
   );
 }
 
-/** Lists the accounts that have used most. */
+/** Lists the accounts, those that have used most first. */
 export function UsageByPerson() {
   const usage = useFetch("v1/usage?all=true", POLL_MILLIS);
   /** @type {({ account: string } & Record<(typeof FIELDS)[number], number>)[]} */
@@ -54,13 +55,17 @@ export function UsageByPerson() {
     t("usage"),
     usage.error,
     usage.value && accounts.length === 0 && h("p", {}, t("noUsage")),
-    h(Table, {
+    h(LongTable, {
       name: "usage",
+      title: t("usage"),
+      items: accounts,
+      words: (used) => [used.account],
+      findsPeople: true,
       titles: [t("account"), ...FIELDS.map((field) => t(`usage_${field}`))],
-      rows: accounts.slice(0, MAX_ACCOUNTS).map((used) => ({
+      row: (used) => ({
         key: used.account,
         cells: [h("bdi", {}, used.account), ...FIELDS.map((field) => formatNumber(used[field]))],
-      })),
+      }),
     }),
   );
 }
