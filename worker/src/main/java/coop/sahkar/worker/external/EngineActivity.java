@@ -16,6 +16,8 @@ final class EngineActivity {
     /** Added for each token of a prompt that is being computed; a slow CPU's time. */
     static final long MAX_PROMPT_TOKEN_MILLIS = 50;
 
+    private static final long WAIT_MILLIS = 20;
+
     private final Time time;
 
     // All fields below are guarded by this.
@@ -49,7 +51,6 @@ final class EngineActivity {
         public void close() {
             synchronized (EngineActivity.this) {
                 requests--;
-                EngineActivity.this.notifyAll();
                 waitingTokens -= promptTokens;
             }
         }
@@ -65,10 +66,8 @@ final class EngineActivity {
 
     /** Waits in real time until no request runs; false on timeout. */
     synchronized boolean awaitIdle(long millis) throws InterruptedException {
-        Time real = Time.system();
-        long end = real.monotonicMillis() + millis;
-        for (long left = millis; !isIdle() && left > 0; left = end - real.monotonicMillis()) {
-            wait(left);
+        for (long left = millis; requests > 0 && left > 0; left -= WAIT_MILLIS) {
+            wait(Math.min(left, WAIT_MILLIS));
         }
         return isIdle();
     }
