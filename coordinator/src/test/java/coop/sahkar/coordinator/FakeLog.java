@@ -22,6 +22,9 @@ public final class FakeLog implements ReplicatedLog {
     /** If set, local reads return this state, as on a lagging follower. */
     public volatile @Nullable PoolState staleState;
 
+    /** Lets a test put another request before a proposal. */
+    public volatile Runnable beforeProposal = () -> {};
+
     private volatile PoolState state = PoolState.EMPTY;
     private long lastId;
 
@@ -44,6 +47,7 @@ public final class FakeLog implements ReplicatedLog {
 
     @Override
     public synchronized Optional<Refusal> propose(Command command) {
+        beforeProposal.run();
         Outcome outcome =
                 Transition.apply(
                         state, new LoggedCommand(new CommandId(0, ++lastId), command, lastId));

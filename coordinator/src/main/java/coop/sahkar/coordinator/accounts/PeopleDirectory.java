@@ -19,6 +19,7 @@ import coop.sahkar.governance.Role;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -88,7 +89,7 @@ public final class PeopleDirectory {
     }
 
     /** A second suspension does not apply, since it would replace the reason of the first. */
-    public boolean applies(Kind action, Account account) {
+    private boolean applies(Kind action, Account account) {
         boolean suspended = is(account, State.SUSPENDED);
         return switch (action) {
             case SUSPEND -> !suspended && !operators.contains(account.id());
@@ -107,9 +108,10 @@ public final class PeopleDirectory {
     /**
      * Lists the accounts that match, newest first.
      *
+     * @param action limits the list to the accounts that it applies to
      * @throws RefusedException if an exception names no account, or the network is malformed
      */
-    public List<Account> find(PeopleFilter filter) {
+    public List<Account> find(PeopleFilter filter, Optional<Kind> action) {
         Set<Account> except = Set.copyOf(named(filter.except()));
         return state.accounts().accounts().values().stream()
                 .filter(account ->
@@ -124,6 +126,7 @@ public final class PeopleDirectory {
                                                 .equals(filter.invitation())))
                 .filter(isFrom(filter.network()))
                 .filter(isCalled(filter.search()))
+                .filter(account -> action.isEmpty() || applies(action.get(), account))
                 .sorted(
                         Comparator.comparingLong(Account::createdAtMillis)
                                 .reversed()

@@ -8,11 +8,12 @@ import coop.sahkar.coordinator.state.command.Command.ManageAccounts;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.governance.Account;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Changes the tiers of accounts, and suspends, admits and deletes them. Throws and blocks like
@@ -27,9 +28,7 @@ public final class PeopleService extends AdminServiceBase {
         /** Accounts by name or id; the action is refused unless it is valid for each. */
         record Named(List<String> names) implements Selection {}
 
-        /**
-         * The matching accounts to which the action {@linkplain PeopleDirectory#applies applies}.
-         */
+        /** The matching accounts to which the action applies. */
         record Matching(PeopleFilter filter) implements Selection {}
     }
 
@@ -88,24 +87,29 @@ public final class PeopleService extends AdminServiceBase {
         if (action == Kind.REINSTATE && selection instanceof Selection.Matching) {
             requireOneReason(accounts);
         }
-        List<Command> commands = new ArrayList<>();
+        Function<List<Account>, List<Command>> commands =
+                selected -> {
+                    long now = unixMillis.getAsLong();
+                    List<String> ids = selected.stream().map(Account::id).toList();
+                    long blockUntil = block.isZero() ? 0 : now + block.toMillis();
+                    return ids.isEmpty()
+                            ? List.of()
+                            : List.of(new ManageAccounts(action, ids, text, blockUntil, now));
+                };
         if (selection instanceof Selection.Matching(var filter)
                 && filter.revokesInvitation(action)
                 && state.accounts().findInvitation(filter.invitation()).isPresent()) {
-            commands.add(new Command.RevokeInvitation(filter.invitation()));
+            Command revoke = new Command.RevokeInvitation(filter.invitation());
+            rehearse(
+                    caller,
+                    Stream.concat(Stream.of(revoke), commands.apply(accounts).stream()).toList());
+            act(caller, revoke);
+            // The link admitted new accounts until now.
+            accounts =
+                    new PeopleDirectory(log.latest(), unixMillis.getAsLong())
+                            .find(filter, Optional.of(action));
         }
-        long now = unixMillis.getAsLong();
-        if (!accounts.isEmpty()) {
-            commands.add(
-                    new ManageAccounts(
-                            action,
-                            accounts.stream().map(Account::id).toList(),
-                            text,
-                            block.isZero() ? 0 : now + block.toMillis(),
-                            now));
-        }
-        rehearse(caller, commands);
-        commands.forEach(command -> act(caller, command));
+        commands.apply(accounts).forEach(command -> act(caller, command));
         return accounts;
     }
 
@@ -151,9 +155,7 @@ public final class PeopleService extends AdminServiceBase {
             }
             case Selection.Matching(var filter) -> {
                 requireInvitation(state, filter.invitation());
-                yield directory.find(filter).stream()
-                        .filter(one -> action.isEmpty() || directory.applies(action.get(), one))
-                        .toList();
+                yield directory.find(filter, action);
             }
         };
     }

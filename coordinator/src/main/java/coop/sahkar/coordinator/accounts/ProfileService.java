@@ -31,16 +31,17 @@ public final class ProfileService extends AdminServiceBase {
      * Sets or replaces a field of the caller's profile. A blank text removes one that is not dated.
      */
     public void set(Caller caller, Field field, String text) {
+        changes.acquire(caller.account());
         if (field == Field.PUBLIC_NAME && !text.isBlank() && canPassForAnother(caller, text)) {
             throw new AccountService.RefusedException(
                     AccountService.Reason.INVALID,
                     "That name is reserved, or another account has one like it; choose a different one.");
         }
-        change(
+        long atMillis = field.isDated() ? unixMillis.getAsLong() : 0;
+        act(
                 caller,
-                field,
-                ModerationService.oneLine(text),
-                field.isDated() ? unixMillis.getAsLong() : 0);
+                new Command.SetProfileField(
+                        caller.account(), field, ModerationService.oneLine(text), atMillis));
     }
 
     private boolean canPassForAnother(Caller caller, String name) {
@@ -56,11 +57,7 @@ public final class ProfileService extends AdminServiceBase {
     }
 
     public void remove(Caller caller, Field field) {
-        change(caller, field, "", 0);
-    }
-
-    private void change(Caller caller, Field field, String text, long atMillis) {
         changes.acquire(caller.account());
-        act(caller, new Command.SetProfileField(caller.account(), field, text, atMillis));
+        act(caller, new Command.SetProfileField(caller.account(), field, "", 0));
     }
 }

@@ -90,7 +90,7 @@ class AccessPropertyTest extends OpenPoolFixture {
                             pick(List.of("member", "operator")),
                             pick(List.of("", "guest", "none")));
             case 5 -> {
-                // Whoever revokes their only key leaves on purpose.
+                // A person who revokes their only key leaves on purpose.
                 accounts.revoke(holder, holder.key().orElseThrow().id());
                 saved.remove(name);
             }

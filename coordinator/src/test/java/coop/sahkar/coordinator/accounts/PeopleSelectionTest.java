@@ -33,7 +33,7 @@ class PeopleSelectionTest extends OpenPoolFixture {
 
     private List<String> find(PeopleFilter filter) {
         return new PeopleDirectory(log.state(), time.unixMillis())
-                .find(filter).stream().map(Account::name).toList();
+                .find(filter, Optional.empty()).stream().map(Account::name).toList();
     }
 
     private List<String> manage(Caller caller, Kind action, PeopleFilter filter, String reason) {
@@ -107,5 +107,25 @@ class PeopleSelectionTest extends OpenPoolFixture {
         assertThat(log.state()).isEqualTo(before);
 
         assertThat(manage(HOST, Kind.DELETE, invited, "")).containsExactly("one");
+    }
+
+    @Test
+    void aSignUpJustBeforeTheLinkIsRevokedIsDeletedToo() {
+        InvitationService.Created link =
+                new InvitationService(accounts, Transport.OPEN, time)
+                        .create(HOST, "http://pool.test", "guest", 1, 100);
+        log.beforeProposal =
+                () -> {
+                    log.beforeProposal = () -> {};
+                    signups.signUp("late", link.link().fragment(), "", CAFE);
+                };
+
+        assertThat(
+                        manage(
+                                HOST,
+                                Kind.DELETE,
+                                PeopleFilter.invited(link.listing().invitation().id()),
+                                ""))
+                .containsExactly("late");
     }
 }

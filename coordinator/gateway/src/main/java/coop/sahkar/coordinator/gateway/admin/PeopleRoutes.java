@@ -74,10 +74,7 @@ public final class PeopleRoutes {
         PoolState state = accounts.latestState();
         long nowMillis = accounts.members().unixMillis();
         PeopleDirectory directory = new PeopleDirectory(state, nowMillis);
-        List<Account> found =
-                directory.find(PeopleFilters.parse(query)).stream()
-                        .filter(one -> action.isEmpty() || directory.applies(action.get(), one))
-                        .toList();
+        List<Account> found = directory.find(PeopleFilters.parse(query), action);
         Map<String, Long> tokens = new HashMap<>();
         accessControl
                 .usage()

@@ -13,6 +13,10 @@ import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.Executor;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import javax.crypto.Mac;
 
@@ -24,11 +28,24 @@ public final class RecentResponses {
     private static final Duration RETENTION = Duration.ofHours(1);
     private static final int MAX_RESPONSES = 100_000;
     private static final int HASH_BYTES = 12;
+    private static final int MAX_UNWRITTEN = 10_000;
+    private static final int WRITER_IDLE_SECONDS = 10;
 
     private final GatewayPool pool;
     private final FairCache<Key, Response> responses;
 
     private final Optional<ResponseJournal> journal;
+
+    /** No response waits for the disk. If that stalls, entries are kept in memory only. */
+    private final Executor writer =
+            new ThreadPoolExecutor(
+                    0,
+                    1,
+                    WRITER_IDLE_SECONDS,
+                    TimeUnit.SECONDS,
+                    new LinkedBlockingQueue<>(MAX_UNWRITTEN),
+                    Thread.ofPlatform().daemon().name("response-journal").factory(),
+                    new ThreadPoolExecutor.DiscardPolicy());
 
     /** Both are hashed: a visitor's account is an address, and a gRPC caller chooses the id. */
     private record Key(String caller, String response) {}
@@ -95,7 +112,7 @@ public final class RecentResponses {
                     new ResponseJournal.Entry(
                             pool.time().unixMillis(), key.caller(), key.response(), all);
             remember(entry);
-            journal.ifPresent(file -> file.append(entry));
+            journal.ifPresent(file -> writer.execute(() -> file.append(entry)));
         }
     }
 
