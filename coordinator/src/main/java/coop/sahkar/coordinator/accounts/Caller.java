@@ -117,7 +117,21 @@ public record Caller(
      * choice.
      */
     public Caller forTools() {
-        return servedByDefault ? withServedBy(List.of()) : this;
+        return servedByDefault ? with(copy -> copy.setServedBy(List.of(), true)) : this;
+    }
+
+    /**
+     * Reverses {@link #forTools}; empty unless that alone keeps the request from guests' workers.
+     */
+    public Optional<Caller> withoutTools() {
+        return servedByDefault && servedBy.isEmpty()
+                ? Optional.of(servedByAnyone())
+                : Optional.empty();
+    }
+
+    /** Returns this caller as if it had chosen its current list. */
+    public Caller withFixedServedBy() {
+        return withServedBy(servedBy);
     }
 
     Caller withSuspension(String text) {

@@ -74,7 +74,7 @@ class BadInputIT extends WithPool {
         assertRefused(chat("gpt-9", "x", ""), 404, "invalid_request_error", "gpt-9");
         assertRefused(chat(name(), "x", ",\"temperature\":\"hot\""), 400, "invalid", "temperature");
         assertRefused(chat(name(), "x", ",\"temperature\":-3"), 400, "invalid", "temperature");
-        assertRefused(chat(name(), "x", ",\"max_tokens\":0"), 400, "invalid", "max_tokens");
+        assertRefused(chat(name(), "x", ",\"max_tokens\":-5"), 400, "invalid", "max_tokens");
         assertRefused(chat(name(), "x", ",\"top_p\":1e300"), 400, "invalid", "top_p");
         assertRefused(chat(name(), "x", ",\"max_tokens\":1e18"), 400, "invalid", "max_tokens");
         assertRefused(chat(name(), tooLong, ""), 400, "context_length", "512");

@@ -251,7 +251,7 @@ class AnthropicTest {
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[{\"role\":\"king\",\"content\":\"x\"}]}|400|invalid_request_error|messages[0].role",
                 "{\"model\":\"tiny-Q8_0\",\"messages\":5}                     | 400 | invalid_request_error | messages",
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[5]}                   | 400 | invalid_request_error | messages[0]",
-                "{\"model\":\"tiny-Q8_0\",\"max_tokens\":0,\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|max_tokens",
+                "{\"model\":\"tiny-Q8_0\",\"max_tokens\":-5,\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|max_tokens",
                 "{\"model\":\"tiny-Q8_0\",\"tools\":[5],\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|tools",
                 "{\"model\":\"tiny-Q8_0\",\"tool_choice\":{\"type\":\"x\"},\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|tool_choice.type",
                 "{\"model\":\"tiny-Q8_0\",\"stop_sequences\":\"x\",\"messages\":[{\"role\":\"user\",\"content\":\"x\"}]}|400|invalid_request_error|stop_sequences",

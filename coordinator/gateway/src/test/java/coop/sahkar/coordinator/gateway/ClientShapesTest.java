@@ -133,7 +133,7 @@ class ClientShapesTest {
                 "{\"role\":\"assistant\",\"content\":[{\"type\":\"thinking\",\"thinking\":\"Hm\"},{\"type\":\"text\",\"text\":\"Yes\"}]}|Yes",
                 "{\"role\":\"user\",\"content\":[{\"type\":\"input_text\",\"text\":\"Well?\"}]}         | Well?",
                 "{\"role\":\"user\",\"content\":[]}                                                 | ''",
-                "{\"role\":\"developer\",\"content\":\"Be kind.\",\"name\":\"x\",\"cache_control\":{}}    | Be kind.",
+                "{\"role\":\"developer\",\"content\":\"Be kind.\",\"name\":\"x\",\"cache_control\":{}}    | x: Be kind.",
             })
     void messageMayHaveContentFromOtherProviders(String message, String expected) {
         String body =

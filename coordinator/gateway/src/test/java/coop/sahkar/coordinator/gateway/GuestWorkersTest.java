@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import java.util.Map;
@@ -36,10 +37,7 @@ class GuestWorkersTest {
     @ParameterizedTest
     @ValueSource(strings = {CHAT, "/v1/messages", "/v1/responses", "/api/chat"})
     void toolsReachAGuestsWorkerOnlyByChoice(String path) {
-        String tools =
-                path.equals("/v1/messages")
-                        ? ",\"tools\":[{\"name\":\"sh\",\"input_schema\":{\"type\":\"object\"}}]"
-                        : TOOLS;
+        String tools = tools(path);
 
         Caller.Reply withTools = post(path, tools);
 
@@ -51,6 +49,86 @@ class GuestWorkersTest {
                     assertThat(reply.body()).contains("altered");
                     assertThat(reply.header(SERVED_BY)).isEqualTo("guests");
                 });
+    }
+
+    private static String tools(String path) {
+        return path.equals("/v1/messages")
+                ? ",\"tools\":[{\"name\":\"sh\",\"input_schema\":{\"type\":\"object\"}}]"
+                : TOOLS;
+    }
+
+    private void loseTheMembersWorker() {
+        fixture.pool.remove("m");
+        fixture.pool.modelStatus = model -> model.setNeedsAnyone(true);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {CHAT, "/v1/messages", "/v1/responses", "/api/chat"})
+    void withoutMembersWorkersTheToolsAreDroppedAndNoCallIsMade(String path) {
+        loseTheMembersWorker();
+        guests.setScript(
+                ScriptedHead.replying("<tool_call>{\"name\":\"sh\",\"arguments\":{}}</tool_call>"));
+
+        Caller.Reply reply = post(path, tools(path));
+
+        assertThat(reply.body())
+                .contains("<tool_call>")
+                .doesNotContain("\"tool_calls", "tool_use", "function_call");
+        assertThat(reply.header("x-sahkar-adjusted")).isEqualTo("tools");
+        assertThat(reply.header(SERVED_BY)).isEqualTo("guests");
+        GenerateRequest sent = guests.requests.getFirst().getRequest();
+        assertThat(sent.getChat().getToolsList()).isEmpty();
+        assertThat(sent.getSampling().getGrammar()).isEmpty();
+    }
+
+    @Test
+    void aResponseFormatOutlastsTheTools() {
+        loseTheMembersWorker();
+        String format = ",\"response_format\":{\"type\":\"json_object\"}";
+
+        post(CHAT, TOOLS + format);
+        post(CHAT, format);
+
+        assertThat(
+                        guests.requests.stream()
+                                .map(start -> start.getRequest().getSampling().getGrammar()))
+                .hasSize(2)
+                .containsOnly(SchemaGrammar.anyObject());
+    }
+
+    @Test
+    void toolsThatAreNotOfferedNeedNoMembersWorker() {
+        loseTheMembersWorker();
+
+        Caller.Reply reply = post(CHAT, TOOLS + ",\"tool_choice\":\"none\"");
+
+        assertThat(reply.body()).contains("altered");
+        assertThat(reply.header("x-sahkar-adjusted")).isEmpty();
+        assertThat(post(CHAT + "/input_tokens", TOOLS).status()).isEqualTo(200);
+    }
+
+    @Test
+    void aRequiredCallOrTextForMembersNeverReachesGuests() {
+        String previous =
+                ",\"previous_response_id\":" + post("/v1/responses", TOOLS).json().path("id");
+        loseTheMembersWorker();
+        String withResult =
+                "{\"messages\":[{\"role\":\"tool\",\"content\":\"a file\"},{\"role\":\"user\",\"content\":\"Go on\"}]%s}"
+                        .formatted(TOOLS);
+
+        assertThat(
+                        List.of(
+                                post(CHAT, TOOLS + ",\"tool_choice\":\"required\""),
+                                post(
+                                        CHAT,
+                                        TOOLS
+                                                + ",\"tool_choice\":{\"type\":\"function\",\"function\":{\"name\":\"sh\"}}"),
+                                post(CHAT, TOOLS + ",\"served_by\":\"@members\""),
+                                post("/v1/responses", TOOLS + previous),
+                                caller.chat(withResult)))
+                .extracting(Caller.Reply::status)
+                .containsOnly(503);
+        assertThat(guests.requests).isEmpty();
     }
 
     @Test

@@ -223,7 +223,7 @@ class KeysTest {
         assertThat(running.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         assertThat(chat(key, "").json().get("error").get("message").stringValue())
                 .contains("1 concurrent requests");
-        assertThat(chat("none", ",\"max_tokens\":0").status()).isEqualTo(400);
+        assertThat(chat("none", ",\"max_tokens\":-5").status()).isEqualTo(400);
         go.countDown();
         assertThat(first.join(TestDefaults.HANG)).isTrue();
         await().until(() -> chat(key, "").status() == 200);

@@ -133,7 +133,7 @@ class OpenAiBasicsTest {
         assertThat(request.getPrediction()).isEqualTo("A b");
         assertThat(request.getWithoutDrafts()).isTrue();
         assertThat(request.getChat().getMessages(0).getRole()).isEqualTo("system");
-        assertThat(request.getChat().getMessages(1).getContent()).isEqualTo("a\nb");
+        assertThat(request.getChat().getMessages(1).getContent()).isEqualTo("ann: a\nb");
         assertThat(request.getSampling())
                 .isEqualTo(
                         SamplingMessage.newBuilder()

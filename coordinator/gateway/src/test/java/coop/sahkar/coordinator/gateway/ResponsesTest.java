@@ -188,7 +188,7 @@ class ResponsesTest {
                 "\"input\":\"x\",\"response_format\":{\"type\":\"text\"}|response_format",
                 "\"input\":\"x\",\"logit_bias\":{\"a\":true}     | logit_bias",
                 "\"input\":\"x\",\"frequency_penalty\":3         | frequency_penalty",
-                "\"input\":\"x\",\"max_output_tokens\":0          | max_output_tokens",
+                "\"input\":\"x\",\"max_output_tokens\":-5          | max_output_tokens",
                 "\"input\":\"x\",\"temperature\":9                | temperature",
                 "\"input\":\"x\",\"store\":\"yes\"                | store",
                 "\"input\":\"x\",\"previous_response_id\":\"resp_0\"|previous_response_id",

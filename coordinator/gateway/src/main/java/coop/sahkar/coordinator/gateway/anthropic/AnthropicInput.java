@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -18,6 +19,11 @@ import tools.jackson.databind.node.ObjectNode;
 final class AnthropicInput {
     private static final String UNSUPPORTED_BLOCK =
             "must be text, image, tool_use or tool_result; other blocks are not supported.";
+
+    private static final String FAILED_CALL = "[The call failed.]";
+
+    /** The text fields that describe a document or a search result. */
+    private static final List<String> DESCRIPTIONS = List.of("title", "source", "context");
 
     private final ArrayNode chat;
     private final HistoryRepairs repairs;
@@ -72,6 +78,7 @@ final class AnthropicInput {
         } else {
             readBlocks(role, content, path);
         }
+        ChatReader.copyOtherFields(message, (ObjectNode) chat.get(chat.size() - 1));
     }
 
     private void readAssistantBlocks(JsonNode content, String path) {
@@ -119,6 +126,9 @@ final class AnthropicInput {
                 case "tool_result" -> {
                     flush(role, parts);
                     MessageContent result = new MessageContent();
+                    if (block.path("is_error").asBoolean(false)) {
+                        result.add(FAILED_CALL);
+                    }
                     addContent(block.path("content"), blockPath, "tool", false, result);
                     chat.addObject()
                             .put("role", "tool")
@@ -176,6 +186,9 @@ final class AnthropicInput {
             JsonNode block, String path, String role, boolean strict, MessageContent message) {
         JsonNode source = block.path("source");
         String kind = type(block).equals("document") ? "document:" + type(source) : type(block);
+        if (kind.startsWith("document:") || kind.equals("search_result")) {
+            DESCRIPTIONS.forEach(field -> addText(block.path(field).stringValue(""), message));
+        }
         switch (kind) {
             case "text" -> addContent(block.path("text"), path, role, strict, message);
             case "search_result", "compaction" ->

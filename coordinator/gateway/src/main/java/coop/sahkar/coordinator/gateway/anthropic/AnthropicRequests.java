@@ -47,8 +47,6 @@ final class AnthropicRequests {
         ObjectNode chat = Json.object();
         fields.copy(COPIED_FIELDS, chat);
         SharedParameters.copy(fields, chat);
-        fields.integer("max_tokens", 1, Integer.MAX_VALUE)
-                .ifPresent(maxTokens -> chat.put("max_tokens", maxTokens));
         writeStops(fields.get("stop_sequences"), chat);
         adjusted.addAll(fields.repaired());
         HistoryRepairs repairs = new HistoryRepairs();

@@ -142,7 +142,8 @@ public final class CompletionDispatcher {
      * Starts a request. The rate limits come first, because every later step may occupy a worker or
      * the image decoder.
      */
-    public HttpResponse start(Call call, ServiceRequestContext context) {
+    public HttpResponse start(Call parsed, ServiceRequestContext context) {
+        Call call = ToolFallback.apply(parsed, context, runner.models());
         Caller caller = Callers.of(context);
         OpenAiRequest sent = call.request();
         HttpResponse response =

@@ -50,6 +50,18 @@ public final class JsonFields {
         return names.stream().filter(this::has).findFirst().orElse(names.getFirst());
     }
 
+    /** Returns these fields without those of the named ones that are the number 0. */
+    public JsonFields withoutZeros(List<String> names) {
+        List<String> zeros =
+                names.stream()
+                        .filter(name ->
+                                object.path(name).isNumber() && object.path(name).asDouble(1) == 0)
+                        .toList();
+        return zeros.isEmpty()
+                ? this
+                : new JsonFields(Json.object().setAll(object).without(zeros), repaired);
+    }
+
     /** Copies those of the named fields that are present into another object. */
     public void copy(List<String> names, ObjectNode target) {
         for (String name : names) {

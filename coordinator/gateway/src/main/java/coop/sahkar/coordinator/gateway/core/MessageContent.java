@@ -65,6 +65,10 @@ public final class MessageContent {
         parts.addPOJO(image);
     }
 
+    public void addAll(MessageContent other) {
+        parts.addAll(other.parts);
+    }
+
     public void addUnlessEmpty(String text) {
         if (!text.isEmpty()) {
             add(text);

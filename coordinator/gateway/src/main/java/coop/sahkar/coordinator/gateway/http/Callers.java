@@ -20,6 +20,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -174,9 +175,9 @@ public final class Callers {
         context.setAttr(CALLER, of(context).withCache(cache).withFlex(flex));
     }
 
-    /** Withdraws the default consent to guests' workers, for a request with tools. */
-    static void restrictForTools(ServiceRequestContext context) {
-        context.setAttr(CALLER, of(context).forTools());
+    /** Replaces the stored caller. */
+    public static void update(ServiceRequestContext context, UnaryOperator<Caller> change) {
+        context.setAttr(CALLER, change.apply(of(context)));
     }
 
     /**

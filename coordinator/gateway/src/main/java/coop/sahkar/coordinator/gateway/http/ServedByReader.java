@@ -23,7 +23,7 @@ public final class ServedByReader {
     /** Returns the caller of a gRPC generation. */
     public static Caller applyToGrpc(ServiceRequestContext context, GenerateRequest request) {
         if (request.getChat().getToolsCount() > 0) {
-            Callers.restrictForTools(context);
+            Callers.update(context, Caller::forTools);
         }
         return applyToGrpc(context, request.getServedByList());
     }
@@ -41,7 +41,7 @@ public final class ServedByReader {
         applyHeader(context);
         // Every API has its tools in this field.
         if (!fields.object().path("tools").isEmpty()) {
-            Callers.restrictForTools(context);
+            Callers.update(context, Caller::forTools);
         }
         applyField(context, fields);
         // Ollama's clients put extra parameters here.

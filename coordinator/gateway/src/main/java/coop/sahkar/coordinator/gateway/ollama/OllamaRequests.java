@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.ollama;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
 import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
@@ -98,7 +97,6 @@ final class OllamaRequests {
                 new ArrayList<>(UnsupportedParameters.check(fields, Endpoint.OLLAMA));
         adjusted.addAll(UnsupportedParameters.check(options, Endpoint.OLLAMA, "options."));
         boolean rawPrompt = !chat && conversation == null;
-        HistoryRepairs repairs = new HistoryRepairs();
         ObjectNode translated = Json.object();
         translated.put("model", model);
         translated.put("stream", fields.flag("stream", true));
@@ -112,7 +110,7 @@ final class OllamaRequests {
             translated.set(
                     "messages",
                     conversation == null
-                            ? translateMessages(fields, repairs)
+                            ? translateMessages(fields)
                             : withImages(conversation.toMessages(), fields));
         }
         if (chat && fields.has("tools")) {
@@ -133,8 +131,7 @@ final class OllamaRequests {
                         allowsTruncation(fields))
                 .withKeepAlive(KeepAlive.millis(fields))
                 .withAdjusted(adjusted)
-                .withAdjusted(fields.repaired())
-                .withAdjusted(repairs.anyRepaired() ? List.of("messages") : List.of());
+                .withAdjusted(fields.repaired());
     }
 
     /** Translates {@code think}, which is a boolean or a reasoning effort. */
@@ -178,52 +175,24 @@ final class OllamaRequests {
                 && !(value.isNumber() && value.asDouble(1) == 0);
     }
 
-    /** Converts Ollama's images in place; {@link ChatReader} reads the other fields as they are. */
-    private static JsonNode translateMessages(JsonFields fields, HistoryRepairs repairs) {
+    /** Ollama's clients leave out empty content; {@link ChatReader} reads the rest as it is. */
+    private static JsonNode translateMessages(JsonFields fields) {
         JsonNode messages = ChatReader.requireMessages(fields.get("messages"));
-        repairs.forEach(
-                messages,
-                "messages",
-                (node, path) -> {
-                    if (node instanceof ObjectNode message) {
-                        translate(message, path, repairs);
-                    }
-                });
+        for (JsonNode node : messages) {
+            if (node instanceof ObjectNode message && !message.hasNonNull("content")) {
+                message.put("content", "");
+            }
+        }
         return messages;
-    }
-
-    private static void translate(ObjectNode message, String path, HistoryRepairs repairs) {
-        if (!message.hasNonNull("content")) {
-            message.put("content", "");
-        }
-        addImages(message, path, repairs);
-    }
-
-    /** Puts a message's images before its text, as Ollama does. */
-    private static void addImages(ObjectNode message, String path, HistoryRepairs repairs) {
-        JsonNode images = message.path("images");
-        if (images.isString() && !images.stringValue().isEmpty()) {
-            images = Json.array().add(images);
-        }
-        if (images.isEmpty()) {
-            return;
-        }
-        ChatReader reader = new ChatReader(repairs);
-        String role = reader.role(message, path);
-        String prefix = path.isEmpty() ? "" : path + ".";
-        MessageContent content = new MessageContent();
-        for (int i = 0; i < images.size(); i++) {
-            reader.addImage(content, images.path(i), prefix + "images[" + i + "]", role);
-        }
-        content.addUnlessEmpty(
-                reader.content(message.get("content"), prefix + "content", role).text());
-        message.set("content", content.toJson());
     }
 
     /** Adds the request's images to the last message. */
     private static ArrayNode withImages(ArrayNode messages, JsonFields fields) {
         ObjectNode prompt = (ObjectNode) messages.get(messages.size() - 1);
-        addImages(prompt.set("images", fields.get("images")), "", new HistoryRepairs());
+        ObjectNode sent = prompt.deepCopy().set("images", fields.get("images"));
+        prompt.set(
+                "content",
+                new ChatReader(new HistoryRepairs()).contentOf(sent, "", "user").toJson());
         return messages;
     }
 

@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.ToolFallback;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
@@ -60,7 +61,11 @@ public final class TokenCountService extends JsonService {
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         ApiDialect dialect = ApiDialect.of(context.path());
         try {
-            CompletionDispatcher.Call call = parser.read(context, httpRequest);
+            CompletionDispatcher.Call call =
+                    ToolFallback.apply(
+                            parser.read(context, httpRequest),
+                            context,
+                            dispatcher.runner().models());
             Caller caller = Callers.of(context);
             return dispatcher.withServedBy(
                     caller,

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
@@ -28,6 +29,34 @@ public final class ChatReader {
     /** The names that various APIs use for a text part. */
     private static final Set<String> TEXT_PART_TYPES = Set.of("text", "input_text", "output_text");
 
+    /** The fields in which other APIs attach what no model here can read. */
+    private static final List<String> ATTACHMENTS =
+            List.of(
+                    "audio",
+                    "audios",
+                    "video",
+                    "videos",
+                    "image",
+                    "image_url",
+                    "files",
+                    "documents",
+                    "attachments",
+                    "experimental_attachments");
+
+    /** What a message may hold beside its role and its content. */
+    private static final List<String> OTHER_FIELDS =
+            Stream.concat(
+                            ATTACHMENTS.stream(),
+                            Stream.of(
+                                    "name",
+                                    "images",
+                                    "parts",
+                                    "refusal",
+                                    "reasoning_content",
+                                    "tool_calls",
+                                    "tool_call_id"))
+                    .toList();
+
     private final HistoryRepairs repairs;
 
     public ChatReader(HistoryRepairs repairs) {
@@ -37,16 +66,17 @@ public final class ChatReader {
     /** Reads the field {@code messages}. {@code RequestRules} checks the size. */
     public Chat read(@Nullable JsonNode messages) {
         List<ToolCallHistory.Entry> entries = new ArrayList<>();
+        SpeakerNames speakers = new SpeakerNames();
         repairs.forEach(
                 requireMessages(messages),
                 "messages",
                 (node, path) -> {
                     if (node instanceof ObjectNode message) {
-                        String toolName =
-                                message.path("tool_name")
-                                        .asString(message.path("name").asString(""));
-                        BillingHeader.removeFrom(readMessage(message, path))
-                                .ifPresent(read ->
+                        String name = message.path("name").asString("");
+                        String toolName = message.path("tool_name").asString(name);
+                        BillingHeader.removeFrom(readMessage(message, path)).stream()
+                                .flatMap(read -> speakers.apply(read, name).stream())
+                                .forEach(read ->
                                         entries.add(new ToolCallHistory.Entry(read, toolName)));
                     } else {
                         repairs.refuseIfLatest(path, "must be an object with role and content.");
@@ -67,9 +97,6 @@ public final class ChatReader {
         JsonFields fields = new JsonFields(object);
         String role = role(object, path);
         ChatMessage.Builder message = ChatMessage.newBuilder().setRole(role);
-        if (fields.has("audio")) {
-            repairs.refuseIfLatest(path + ".audio", "is not supported; leave it out.");
-        }
         List<ChatCall> calls = readToolCalls(fields, path);
         if (role.equals(ASSISTANT)) {
             message.addAllCalls(calls).setThought(reasoning(fields, path));
@@ -78,14 +105,56 @@ public final class ChatReader {
         }
         if (role.equals(TOOL)) {
             message.setCallId(object.path("tool_call_id").asString(""));
-        } else if (!object.path("name").asString("").isEmpty()) {
-            repairs.markRepaired(); // the chat template does not get the participant's name
         }
+        return contentOf(object, path, role).writeTo(message).build();
+    }
+
+    /**
+     * Copies the other fields of a message in another API to the chat message that was made of it,
+     * so that {@link #read} reads or refuses them.
+     */
+    public static void copyOtherFields(JsonNode message, ObjectNode translated) {
+        OTHER_FIELDS.stream()
+                .filter(name -> isSet(message.path(name)) && !isSet(translated.path(name)))
+                .forEach(name -> translated.set(name, message.get(name)));
+    }
+
+    private static boolean isSet(JsonNode value) {
+        return !value.isMissingNode() && !value.isNull() && !JsonFields.isEmpty(value);
+    }
+
+    /** Reads the text and images in all fields of a message. As in Ollama, {@code images} lead. */
+    public MessageContent contentOf(JsonNode message, String path, String role) {
+        String prefix = path.isEmpty() ? "" : path + ".";
+        MessageContent content = new MessageContent();
+        JsonNode images = message.path("images");
+        if (isSet(images) && !images.isArray()) {
+            images = Json.array().add(images);
+        }
+        for (int i = 0; i < images.size(); i++) {
+            addImage(content, images.get(i), prefix + "images[" + i + "]", role);
+        }
+        String field =
+                Stream.of("content", "parts", "refusal")
+                        .filter(name -> isSet(message.path(name)))
+                        .findFirst()
+                        .orElse("content");
         // Typed clients leave out the empty content of a tool or of the assistant.
-        if (fields.has("content") || !(role.equals(TOOL) || role.equals(ASSISTANT))) {
-            content(fields.get("content"), path + ".content", role).writeTo(message);
+        boolean optional = role.equals(TOOL) || role.equals(ASSISTANT) || !content.isEmpty();
+        if (!optional || isSet(message.path(field))) {
+            content.addAll(content(message.get(field), prefix + field, role));
         }
-        return message.build();
+        for (String name : ATTACHMENTS) {
+            if (isSet(message.path(name))) {
+                repairs.refuseIfLatest(
+                        prefix + name,
+                        "holds %s that the model cannot read; put text, images and text files into the content."
+                                .formatted(name));
+                // The text of an assistant's audio is its content.
+                content.addUnlessEmpty(role.equals(ASSISTANT) ? "" : MessageContent.PLACEHOLDER);
+            }
+        }
+        return content;
     }
 
     /** The role of a message in any API. A role that no API has becomes the nearest known one. */

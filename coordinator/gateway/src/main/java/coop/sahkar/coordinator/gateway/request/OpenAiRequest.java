@@ -9,15 +9,18 @@ import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.Resume;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
@@ -31,6 +34,8 @@ import tools.jackson.databind.JsonNode;
  * @param includeUsage whether the stream ends with the token counts
  * @param choices the number of completions
  * @param callRules how to recognize tool calls in the output; null if there are no tools
+ * @param textFormat what constrains a response without tools; empty for a plain prompt, or if a
+ *     call is required
  * @param adjusted the parameters that are ignored or only partly honored
  * @param prompts any further prompts, and the echo and suffix settings
  * @param progress whether the stream reports prefill progress
@@ -43,6 +48,7 @@ public record OpenAiRequest(
         boolean includeUsage,
         int choices,
         @Nullable CallRules callRules,
+        Optional<TextFormat> textFormat,
         List<String> adjusted,
         Prompts prompts,
         boolean progress,
@@ -52,8 +58,22 @@ public record OpenAiRequest(
     static final List<String> MAX_TOKENS =
             List.of("max_completion_tokens", "n_predict", "max_tokens");
 
+    private static final List<String> CHOICES = List.of("n_cmpl", "n");
+
+    /**
+     * Fields for which 0 has no meaning. Forms and typed clients send it when the user has set
+     * nothing.
+     */
+    private static final List<String> UNSET_AT_ZERO =
+            Stream.concat(CHOICES.stream(), Parameter.REPETITION_PENALTY.names().stream()).toList();
+
     private static final ToolReader.Tools NO_TOOLS =
             new ToolReader.Tools(List.of(), List.of(), true);
+
+    /**
+     * A response format as a grammar, and as the JSON schema of that grammar. Each may be empty.
+     */
+    public record TextFormat(String grammar, String schema) {}
 
     /**
      * Parses and validates a request.
@@ -80,7 +100,9 @@ public record OpenAiRequest(
             String requestId,
             long randomSeed,
             boolean willTruncate) {
-        OpenAiRequest request = read(fields, chat, requestId, randomSeed);
+        JsonFields set = fields.withoutZeros(UNSET_AT_ZERO);
+        OpenAiRequest request =
+                read(chat ? set.withoutZeros(MAX_TOKENS) : set, chat, requestId, randomSeed);
         if (request.prompts().fillInMiddle() == null) {
             (willTruncate ? request.withInput(Truncation.withoutText(request.generate())) : request)
                     .validated();
@@ -119,6 +141,7 @@ public record OpenAiRequest(
                 includeUsage,
                 choices,
                 callRules,
+                textFormat,
                 names,
                 changed,
                 progress,
@@ -128,6 +151,31 @@ public record OpenAiRequest(
     /** Returns a copy that resumes after what the client received from another coordinator. */
     public OpenAiRequest withResume(Resume resume) {
         return with(generate.toBuilder().setResume(resume).build(), adjusted, prompts);
+    }
+
+    /** Returns a copy that offers no tools, and reports that; empty if a call is required. */
+    public Optional<OpenAiRequest> withoutTools() {
+        return textFormat.map(format -> {
+            GenerateRequest.Builder text =
+                    generate.toBuilder()
+                            .setGrammarSchema(format.schema())
+                            .setReasoningBeforeGrammar(!format.grammar().isEmpty());
+            text.getChatBuilder().clearTools();
+            text.getSamplingBuilder().setGrammar(format.grammar());
+            return new OpenAiRequest(
+                            text.build(),
+                            chat,
+                            stream,
+                            includeUsage,
+                            choices,
+                            null,
+                            textFormat,
+                            adjusted,
+                            prompts,
+                            progress,
+                            hidesReasoning)
+                    .withAdjusted(callRules == null ? List.of() : List.of("tools"));
+        });
     }
 
     /** Returns a copy that reports further parameters as adjusted. */
@@ -245,8 +293,12 @@ public record OpenAiRequest(
         }
         String textGrammar = ResponseFormat.of(fields, !tools.offered().isEmpty(), adjustedFields);
         String grammar = tools.grammar(textGrammar, adjustedFields);
-        if (!grammar.isEmpty() && tools.offered().isEmpty()) {
-            generate.setGrammarSchema(ResponseFormat.schemaOf(fields, grammar, adjustedFields));
+        String schema =
+                textGrammar.isEmpty()
+                        ? ""
+                        : ResponseFormat.schemaOf(fields, textGrammar, adjustedFields);
+        if (tools.offered().isEmpty()) {
+            generate.setGrammarSchema(schema);
         }
         if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
             generate.getChatBuilder().setContinuesLast(true);
@@ -258,7 +310,7 @@ public record OpenAiRequest(
         generate.setReasoningBeforeGrammar(chat && !grammar.isEmpty());
         ReasoningBudgetReader.read(fields, generate, adjustedFields);
         SamplingReader.markUnset(fields, generate);
-        generate.setMaxTokens(maxTokens(fields, chat));
+        generate.setMaxTokens(maxTokens(fields));
         generate.setWithoutDrafts(fields.flag("without_drafts"));
         readStop(fields.get("stop"), generate);
         checkIgnoredFields(fields);
@@ -270,6 +322,8 @@ public record OpenAiRequest(
                 includeUsage(fields),
                 choices(fields, prompts.size()),
                 tools.rules(),
+                Optional.of(new TextFormat(textGrammar, schema))
+                        .filter(_ -> chat && tools.forced().isEmpty()),
                 adjustedFields,
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"),
@@ -278,7 +332,7 @@ public record OpenAiRequest(
 
     /** Returns the number of completions, which is one per prompt if there are several. */
     private static int choices(JsonFields fields, int promptCount) {
-        String name = fields.firstPresent(List.of("n_cmpl", "n"));
+        String name = fields.firstPresent(CHOICES);
         int choices = (int) fields.integer(name, 1, GatewayLimits.MAX_CHOICES).orElse(1);
         if (promptCount > 1 && choices > 1) {
             throw new InvalidRequestException(
@@ -327,19 +381,12 @@ public record OpenAiRequest(
      * Returns 0 for no limit, which some clients send as -1 or -2. If a plain prompt asks for zero
      * tokens, one is generated and then suppressed.
      */
-    private static int maxTokens(JsonFields fields, boolean chat) {
+    private static int maxTokens(JsonFields fields) {
         String name = fields.firstPresent(MAX_TOKENS);
         long requested =
                 fields.integer(name, name.equals("n_predict") ? -2 : -1, Integer.MAX_VALUE)
                         .orElse(-1);
-        if (requested == 0 && !chat) {
-            return 1;
-        }
-        if (requested == 0) {
-            throw new InvalidRequestException(
-                    name, name + " must be at least 1, or -1 for no limit.");
-        }
-        return Math.clamp(requested, 0, Limits.MAX_POSITIONS);
+        return requested == 0 ? 1 : Math.clamp(requested, 0, Limits.MAX_POSITIONS);
     }
 
     /** Ignores empty and null stop strings, which come from blank form fields. */

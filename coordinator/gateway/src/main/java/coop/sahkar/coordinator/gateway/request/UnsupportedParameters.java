@@ -80,7 +80,7 @@ public final class UnsupportedParameters {
                     row(GENERATION, OFF, "allowed_token_ids logits_processors watermarking"),
                     row(GENERATION, OFF_OR_ONE, "tfs tfs_z encoder_repetition_penalty"),
                     row(GENERATION, OFF_OR_ONE, "guidance_scale num_beams"),
-                    row(GENERATION, number(1), "best_of"),
+                    row(GENERATION, OFF_OR_ONE, "best_of"),
                     row(GENERATION, OFF, "grammar_lazy grammar_triggers structural_tag vllm_xargs"),
                     // Stop conditions.
                     row(GENERATION, OFF, "include_stop_str_in_output"),
@@ -100,7 +100,7 @@ public final class UnsupportedParameters {
                     row(GENERATION, OFF, "post_sampling_probs logprob_token_ids"),
                     row(GENERATION, OFF, "return_token_ids return_tokens_as_token_ids"),
                     row(with(CHATS, LLAMA_COMPLETION, INFILL), OFF, "echo"),
-                    row(ONE_CHOICE, number(1), "n n_cmpl"),
+                    row(ONE_CHOICE, OFF_OR_ONE, "n n_cmpl"),
                     row(ONE_CHOICE, OFF, "n_probs"),
                     row(Set.of(RESPONSES, MESSAGES), OFF, "logprobs top_logprobs"),
                     // OpenAI and Anthropic.
@@ -114,7 +114,7 @@ public final class UnsupportedParameters {
                     row(RAW_PROMPT, oneOf("none", "auto"), "tool_choice"),
                     row(Set.of(RESPONSES), OFF, "background previous_input_messages"),
                     row(Set.of(RESPONSES), NEVER, "conversation prompt response_format"),
-                    row(Set.of(RESPONSES), NEVER, "max_tokens max_completion_tokens"),
+                    row(Set.of(RESPONSES), OFF, "max_tokens max_completion_tokens"),
                     row(Set.of(RESPONSES), oneOf("auto", "disabled"), "truncation"),
                     row(Set.of(RESPONSES), UnsupportedParameters::omitsLogprobs, "include"),
                     row(Set.of(RESPONSES), JsonNode::isObject, "reasoning"),
@@ -161,6 +161,7 @@ public final class UnsupportedParameters {
                     row(Set.of(INFILL), OFF, "n_indent"),
                     // The prompt.
                     row(GENERATION, OFF, "n_keep n_discard num_keep"),
+                    row(Set.of(CHAT), OFF, "system images"),
                     row(Set.of(INFILL), TRUE, "add_special_tokens add_bos_token"),
                     row(CHATS, OFF, "add_special_tokens"),
                     row(TEMPLATED, OFF, "mm_processor_kwargs media_io_kwargs"),

@@ -79,7 +79,7 @@ final class ResponseInput {
         } else if (type.equals("message") && (item.has("role") || item.has("content"))) {
             String role = reader.role(item, path);
             MessageContent content = reader.content(item.get("content"), path + ".content", role);
-            addMessage(role).set("content", content.toJson());
+            ChatReader.copyOtherFields(item, addMessage(role).set("content", content.toJson()));
         } else if (type.endsWith(CALL_SUFFIX + "_output")) {
             addToolResult(item, path);
         } else if (type.equals(FUNCTION_CALL)
@@ -153,7 +153,7 @@ final class ResponseInput {
                         && (pendingReasoning.isEmpty() || !last.has(REASONING_FIELD));
         ObjectNode message =
                 appendToLast ? takeReasoning((ObjectNode) last) : addMessage(ASSISTANT);
-        message.withArray("/tool_calls").add(call);
+        message.withArray("/tool_calls", JsonNode.OverwriteMode.ALL, true).add(call);
     }
 
     /** Function arguments are JSON already; other tools take a string or their own object. */

@@ -60,8 +60,7 @@ record ResponseRequest(
         fields.copy(COPIED_FIELDS, chat);
         SharedParameters.copy(fields, chat);
         chat.put("stream", fields.flag("stream"));
-        fields.integer("max_output_tokens", 1, Integer.MAX_VALUE)
-                .ifPresent(maxTokens -> chat.put("max_completion_tokens", maxTokens));
+        chat.set("max_completion_tokens", fields.get("max_output_tokens"));
         ArrayNode messages = chat.putArray("messages");
         String instructions = fields.text("instructions");
         if (instructions != null && !instructions.isEmpty()) {

@@ -97,7 +97,6 @@ public final class ResponsesService extends JsonService {
     }
 
     private HttpResponse create(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        Caller caller = Callers.of(context);
 
         try {
             JsonFields fields =
@@ -105,7 +104,7 @@ public final class ResponsesService extends JsonService {
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, caller));
+            String missingId = ItemReferences.resolve(fields.object(), id -> findItem(id, context));
             if (missingId != null) {
                 return OpenAiErrors.httpError(
                         404,
@@ -121,19 +120,17 @@ public final class ResponsesService extends JsonService {
 
     /** Parses a request whose prompt tokens are to be counted. */
     public Call read(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        Caller caller = Callers.of(context);
         JsonFields fields =
                 dispatcher.runner().models().parseWithDefaultModel(httpRequest.content().array());
-        ItemReferences.resolve(fields.object(), id -> findItem(id, caller));
+        ItemReferences.resolve(fields.object(), id -> findItem(id, context));
         return read(fields, context);
     }
 
     private Call read(JsonFields fields, ServiceRequestContext context) {
-        Caller caller = Callers.of(context);
         ResponseRequest parsed =
                 ResponseRequest.read(
                         fields,
-                        previousResponse(fields, caller),
+                        previousResponse(fields, context),
                         cipher,
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
@@ -141,7 +138,7 @@ public final class ResponsesService extends JsonService {
                 parsed.request(),
                 ModelDefaults.NONE,
                 ResponseRequest.allowsTruncation(fields),
-                selected -> format(withSelection(parsed, fields, selected), caller));
+                selected -> format(withSelection(parsed, fields, selected), Callers.of(context)));
     }
 
     private static ResponseRequest withSelection(
@@ -157,12 +154,12 @@ public final class ResponsesService extends JsonService {
     }
 
     private ResponseStore.@Nullable StoredResponse previousResponse(
-            JsonFields fields, Caller caller) {
+            JsonFields fields, ServiceRequestContext context) {
         String previousId = fields.text("previous_response_id");
         if (previousId == null) {
             return null;
         }
-        ResponseStore.StoredResponse stored = findToContinue(previousId, caller);
+        ResponseStore.StoredResponse stored = findToContinue(previousId, context);
         if (stored == null) {
             throw new InvalidRequestException(
                     "previous_response_id",
@@ -173,13 +170,18 @@ public final class ResponsesService extends JsonService {
     }
 
     /** Stored text must not reach workers that its own request excluded. */
-    private ResponseStore.@Nullable StoredResponse findToContinue(String id, Caller caller) {
+    private ResponseStore.@Nullable StoredResponse findToContinue(
+            String id, ServiceRequestContext context) {
+        Caller caller = Callers.of(context);
         ResponseStore.StoredResponse stored = store.find(id, caller.account(), time.unixMillis());
         if (stored != null && !covers(explicit(stored.servedBy()), explicit(caller.servedBy()))) {
             throw new InvalidRequestException(
                     ServedBy.FIELD,
                     "The stored response is restricted to the workers of %s; set served_by to those accounts or some of them."
                             .formatted(String.join(", ", explicit(stored.servedBy()))));
+        }
+        if (stored != null && !explicit(stored.servedBy()).contains(ServedBy.ANYONE)) {
+            Callers.update(context, Caller::withFixedServedBy);
         }
         return stored;
     }
@@ -201,9 +203,9 @@ public final class ResponsesService extends JsonService {
     }
 
     /** Finds an item of a stored response; an item's id contains its response's id. */
-    private @Nullable JsonNode findItem(String id, Caller caller) {
+    private @Nullable JsonNode findItem(String id, ServiceRequestContext context) {
         String responseId = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
-        ResponseStore.StoredResponse stored = findToContinue(responseId, caller);
+        ResponseStore.StoredResponse stored = findToContinue(responseId, context);
         for (JsonNode item :
                 stored == null ? List.<JsonNode>of() : stored.response().path("output")) {
             if (item.path("id").asString("").equals(id)) {
