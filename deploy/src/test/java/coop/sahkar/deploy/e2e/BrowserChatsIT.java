@@ -56,7 +56,8 @@ class BrowserChatsIT extends InBrowser {
             gita.ask("second?");
             gita.awaitReply();
 
-            page.getByText("Pool").first().click();
+            page.locator(".sidebar-toggle").click();
+            page.locator("header").getByText("Pool").click();
             page.locator(".cards").first().waitFor();
             page.goBack();
             question(page, "second?").waitFor();
@@ -306,7 +307,7 @@ class BrowserChatsIT extends InBrowser {
             Page page = gita.page();
             page.route("**/v1/models", Route::abort);
             gita.open("/");
-            page.locator(".chat-footer").getByText("The coordinator is not responding.").waitFor();
+            page.locator(".chat-footer").getByText("The pool is not responding.").waitFor();
             page.unroute("**/v1/models");
             page.locator(".model-picker select").waitFor();
             assertThat(page.locator(".error").count()).isZero();

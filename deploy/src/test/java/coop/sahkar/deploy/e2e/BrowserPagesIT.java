@@ -34,7 +34,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class BrowserPagesIT extends InBrowser {
     private static final int PARTS = 3;
     private static final int MAX_TURNS = 10;
-    private static final int GUIDES = 5;
+    private static final int GUIDES = 7;
     private static final String QUESTION = "What is a worker?";
     private static final String PAGE_BYTES_SCRIPT =
             """
@@ -177,9 +177,10 @@ class BrowserPagesIT extends InBrowser {
 
             page.locator("article a[href$='page=clients#timeouts']").click();
             page.locator("article h2#timeouts").waitFor();
-            assertThat(page.locator(".manual nav a").count()).isEqualTo(GUIDES);
+            Locator guides = page.locator(".contents > ul > li > a");
+            assertThat(guides.count()).isEqualTo(GUIDES);
             for (int guide = 0; guide < GUIDES; guide++) {
-                page.navigate(page.locator(".manual nav a").nth(guide).getAttribute("href"));
+                page.navigate(guides.nth(guide).getAttribute("href"));
                 page.locator("article h1").waitFor();
                 assertThat(page.locator("article a[href*='.md'], article a:not([href])").count())
                         .isZero();

@@ -61,15 +61,17 @@ class ChatsPageIT extends InBrowser {
             ila.open("/");
             Locator summary = page.locator(".served-by summary");
             Locator field = page.locator(".served-by input[type=text]");
+            ila.openSettings();
             summary.click();
             field.fill("asha, bela");
-            page.getByText("the coordinator still sees it").waitFor();
+            page.getByText("server still sees it").waitFor();
             ila.assertNoProblems();
             ila.screenshot("served-by");
 
             page.reload();
             assertThat(summary.textContent()).contains("asha, bela");
             assertThat(requestBody(ila)).contains("\"served_by\":[\"asha\",\"bela\"]");
+            ila.openSettings();
             summary.click();
             field.fill(",");
             assertThat(requestBody(ila))
@@ -84,6 +86,7 @@ class ChatsPageIT extends InBrowser {
             field.fill("asha, bela");
             ila.setApiKey(pool().createKey("ticks"));
             page.reload();
+            ila.openSettings();
             summary.click();
             page.locator(".ticks").getByLabel("asha").click();
             assertThat(requestBody(ila)).contains("\"served_by\":[\"bela\"]");
@@ -105,6 +108,7 @@ class ChatsPageIT extends InBrowser {
             Page page = hema.page();
             listAsReasoning(page);
             hema.open("/");
+            hema.openSettings();
             page.locator(".sampling summary").press("Enter");
             page.getByLabel("Temperature").fill("0,5");
             page.getByLabel("Max tokens").fill("3");
@@ -127,6 +131,7 @@ class ChatsPageIT extends InBrowser {
                     .doesNotContain("seed");
             hema.awaitReply();
 
+            hema.openSettings();
             page.getByText("Sampling (3 set)").click();
             page.getByText("Reset to defaults").click();
             page.reload();
@@ -262,6 +267,7 @@ class ChatsPageIT extends InBrowser {
             page.reload();
             for (String choice :
                     List.of("Answer without thinking first", "Think before answering")) {
+                lata.openSettings();
                 page.locator("[name=reasoning]").selectOption(choice);
                 lata.assertNoProblems();
                 page.waitForRequest("**/v1/chat/completions", () -> lata.ask(choice));

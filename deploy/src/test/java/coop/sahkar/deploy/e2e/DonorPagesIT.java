@@ -182,6 +182,10 @@ class DonorPagesIT extends AtAFollower {
         guest.open("/together?members");
         guest.page().locator(".contributors").getByText("Bela's <i>attic</i>").waitFor();
         assertThat(guest.page().locator(".contributors").textContent()).doesNotContain("asha");
+        assertThat(fetch(guest, "v1/ledger?givers=true&search=ATTIC", "").path("total").asInt())
+                .isOne();
+        assertThat(fetch(guest, "v1/ledger?givers=true&search=asha", "").path("total").asInt())
+                .isZero();
         review(guest, "contributors");
     }
 

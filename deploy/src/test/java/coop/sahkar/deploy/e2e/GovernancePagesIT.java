@@ -246,7 +246,7 @@ class GovernancePagesIT extends InBrowser {
             noStorage.page().addInitScript(NO_STORAGE);
             signIn(noStorage, code);
             noStorage.page().getByText("reloading the page signs you out").waitFor();
-            noStorage.page().locator("nav").getByText("Together").click();
+            noStorage.page().locator("nav").getByText("Community").click();
             castBallot(noStorage, "Opened before the loss", "No");
         }
     }

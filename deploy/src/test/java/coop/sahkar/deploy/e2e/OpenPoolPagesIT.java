@@ -78,7 +78,7 @@ class OpenPoolPagesIT extends AtAFollower {
         assertWarningAboveTheFold(page);
         review(uma, "front");
         uma.ask("What is a worker?");
-        uma.awaitReply().getByText("Only members’ machines").waitFor();
+        assertThat(uma.awaitReply().textContent()).contains("Only members’ machines");
         assertWarningAboveTheFold(page);
 
         click(page.locator(".sidebar"), "New chat");
@@ -132,7 +132,7 @@ class OpenPoolPagesIT extends AtAFollower {
         operator.open("/operate?people");
         page.getByLabel("Find a person").fill("hog");
         page.waitForCondition(() -> page.locator(".people tbody tr").count() == 1);
-        click(person("hog"), "Change tier");
+        click(person("hog"), "Change limits");
         person("hog").locator("select").selectOption("slow");
         confirm(page);
         person("hog").getByText("\u2068slow").waitFor();
@@ -180,13 +180,14 @@ class OpenPoolPagesIT extends AtAFollower {
     private void report(Visitor uma) throws Exception {
         Page page = uma.page();
         uma.open("/");
+        uma.openSettings();
         page.locator(".served-by summary").click();
         page.getByLabel("Only machines of these accounts").fill("lina");
-        page.locator(".served-by summary").click();
+        page.keyboard().press("Escape");
         awaitEndOfProbation();
         uma.ask("What is a pool?");
         Locator reply = uma.awaitReply();
-        reply.getByText("A guest’s machine took part").waitFor();
+        reply.getByText("a guest took part").waitFor();
         click(reply, "Report");
         review(uma, "report");
         click(reply, "Spam");
@@ -272,7 +273,7 @@ class OpenPoolPagesIT extends AtAFollower {
         review(raider, "lockdown-visitor");
         member.open("/");
         member.ask("Still there?");
-        member.awaitReply().getByText("Only members’ machines").waitFor();
+        assertThat(member.awaitReply().textContent()).contains("Only members’ machines");
         assertThat(member.page().locator(".public-warning").count()).isZero();
 
         InBrowser.selectTab(page, "People");

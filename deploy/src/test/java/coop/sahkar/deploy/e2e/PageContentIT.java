@@ -71,8 +71,7 @@ class PageContentIT extends InBrowser {
                     .contains("<script>alert(1)</script>", "<img src=x onerror=alert(2)>", "here")
                     .contains("⟨U+202E⟩one")
                     .endsWith("x<b>".repeat(250_000));
-            assertThat(text.locator("script, img, b, sup").count()).isZero();
-            assertThat(text.locator("sub").textContent()).isEqualTo("2");
+            assertThat(text.locator("script, img, b, sub, sup").count()).isZero();
             assertThat(text.locator("a[href]").evaluateAll("links => links.map(a => a.href)"))
                     .isEqualTo(
                             List.of("https://elsewhere.example/?secret", "https://example.org/"));

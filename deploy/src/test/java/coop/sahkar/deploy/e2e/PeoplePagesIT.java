@@ -122,7 +122,7 @@ class PeoplePagesIT extends AtAFollower {
         priya.open("/");
         await().until(() -> coordinators.getLast().coordinator().models().getFirst().getReady());
         priya.ask("What is a pool?");
-        priya.awaitReply().getByText("A guest’s machine took part").waitFor();
+        priya.awaitReply().getByText("a guest took part").waitFor();
         leave(operator);
         Page page = priya.page();
         page.context().setOffline(true);

@@ -79,7 +79,7 @@ final class Visitor implements AutoCloseable {
     /** Opens a page, which must not be wider than the screen. */
     void open(String path) {
         page.navigate(origin + path);
-        page.locator("header").waitFor();
+        page.locator("header:visible, .chat-bar:visible").first().waitFor();
     }
 
     /** Types a question and sends it. */
@@ -91,6 +91,13 @@ final class Visitor implements AutoCloseable {
         int before = userMessages.count();
         field.press("Enter");
         userMessages.nth(before).waitFor();
+    }
+
+    /** Opens the chat's settings, unless they are open. */
+    void openSettings() {
+        if (!page.locator(".chat-settings").isVisible()) {
+            page.locator(".settings-toggle").click();
+        }
     }
 
     /** Waits until the last reply is complete. */

@@ -22,6 +22,7 @@ public final class AccountReplies {
      */
     public record OwnAccount(
             String object,
+            Optional<String> id,
             Optional<String> account,
             Optional<String> role,
             String tier,

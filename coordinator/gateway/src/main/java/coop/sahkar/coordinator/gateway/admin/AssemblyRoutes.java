@@ -95,6 +95,7 @@ public final class AssemblyRoutes {
         return Json.reply(
                 new OwnAccount(
                         "account",
+                        known.map(Caller::account),
                         known.map(Caller::name),
                         known.map(one -> one.role().label()),
                         caller.tier().name(),

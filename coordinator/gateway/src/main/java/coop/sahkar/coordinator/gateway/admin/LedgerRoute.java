@@ -34,6 +34,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /**
  * {@code GET /v1/ledger}: what each account has earned and spent, or the details of one account.
@@ -119,11 +120,13 @@ public final class LedgerRoute {
         List<Balance> found =
                 ledger.getAccountsList().stream()
                         .filter(entry -> !earnersOnly || hasEarned(entry.getName()))
-                        .filter(entry ->
-                                names.apply(entry.getName())
-                                        .toLowerCase(Locale.ROOT)
-                                        .contains(search))
                         .map(entry -> balance(entry, names))
+                        .filter(balance ->
+                                Stream.concat(
+                                                Stream.of(balance.account()),
+                                                balance.publicName().stream())
+                                        .anyMatch(name ->
+                                                name.toLowerCase(Locale.ROOT).contains(search)))
                         .toList();
         List<Posting> postings =
                 ledger.getPostingsList().stream()

@@ -52,6 +52,8 @@ public final class PageFiles {
         "api.js",
         "app.js",
         "capacity.js",
+        "chat-owner.js",
+        "chat-settings.js",
         "chat.js",
         "chats.js",
         "completion.js",
@@ -70,10 +72,12 @@ public final class PageFiles {
         "ring.js",
         "sampling.js",
         "served-by.js",
+        "settings.js",
         "sidebar.js",
         "sign-in-prompt.js",
         "signing.js",
         "translations.js",
+        "versions.js",
     };
 
     /** The modules of the pages that app.js imports on first use. They are not preloaded. */
@@ -94,6 +98,7 @@ public final class PageFiles {
         "keys.js",
         "layout.js",
         "machines.js",
+        "manual.js",
         "members.js",
         "models.js",
         "moderation.js",

@@ -62,7 +62,11 @@ function renderLinked(text) {
   const link = (/** @type {string} */ address) =>
     h(
       "a",
-      { href: /^https?:/.test(address) ? address : `mailto:${address}`, rel: "noreferrer" },
+      {
+        href: /^https?:/.test(address) ? address : `mailto:${address}`,
+        rel: "noreferrer",
+        target: "_blank",
+      },
       address,
     );
   return h(

@@ -2,6 +2,7 @@
 
 import { AccountRequired, Terms } from "./about.js";
 import { sendJson, signOut } from "./api.js";
+import { chats } from "./chats.js";
 import { Copyable, Figures, section, Table } from "./controls.js";
 import { Devices } from "./devices.js";
 import { AccountStatus } from "./governance.js";
@@ -224,8 +225,14 @@ function DeleteAccount({ about }) {
     h(ConfirmButton, {
       label: t("deleteMyAccount"),
       name: t("deleteMyAccount"),
-      warning: t("deleteAccountWarning"),
-      onConfirm: () => sendJson("DELETE", "v1/account").then(signOut),
+      warning: `${t("deleteAccountWarning")} ${t("deleteAccountChats")}`,
+      onConfirm: async () => {
+        await sendJson("DELETE", "v1/account");
+        for (const chat of chats.all) {
+          chats.remove(chat.id);
+        }
+        signOut();
+      },
     }),
   );
 }

@@ -1,41 +1,38 @@
 // The HTTP client for the coordinator that served the page.
 
+import { isStored, loadSetting, saveSetting } from "./settings.js";
+
 const API_KEY_STORAGE_KEY = "sahkar.key";
 
 /** An idle coordinator sends keep-alives far more often than this. */
 const READ_TIMEOUT_MILLIS = 60_000;
 
-/** The API key if it could not be stored. Lasts until the page is closed. @type {string | null} */
-let inMemoryKey = null;
-
 /** The API key that this browser sends; empty if there is none. */
 export function getApiKey() {
-  try {
-    return inMemoryKey ?? localStorage.getItem(API_KEY_STORAGE_KEY) ?? "";
-  } catch {
-    return "";
-  }
+  return loadSetting(API_KEY_STORAGE_KEY);
 }
 
 /** False if closing the page signs this browser out. */
 export function isApiKeyStored() {
-  return inMemoryKey === null;
+  return isStored(API_KEY_STORAGE_KEY);
 }
 
 /** @param {string} text */
 export function setApiKey(text) {
-  try {
-    localStorage.setItem(API_KEY_STORAGE_KEY, text.trim());
-    inMemoryKey = null;
-  } catch {
-    inMemoryKey = text.trim();
-  }
+  saveSetting(API_KEY_STORAGE_KEY, text.trim());
+  dispatchEvent(new Event("sahkar-key-set"));
 }
+
+// Another tab has signed in or out.
+addEventListener("storage", ({ key }) => {
+  if (key === API_KEY_STORAGE_KEY) {
+    dispatchEvent(new Event("sahkar-key-set"));
+  }
+});
 
 /** Forgets this browser's API key. */
 export function signOut() {
   setApiKey("");
-  dispatchEvent(new Event("sahkar-key-set"));
 }
 
 /** An error response from the coordinator, with its message. */
@@ -49,12 +46,20 @@ export class ApiError extends Error {
     this.status = status;
     /** The error code, which does not depend on language or wording. */
     this.code = code;
+    /** When to try again, in Unix milliseconds; 0 if the response does not say. */
+    this.retryAt = 0;
   }
 
   /** @param {Response} response */
   static async of(response) {
     const body = await response.json().catch(() => null);
-    return new ApiError(response.status, body?.error ?? { message: `HTTP ${response.status}` });
+    const error = new ApiError(
+      response.status,
+      body?.error ?? { message: `HTTP ${response.status}` },
+    );
+    const seconds = Number(response.headers.get("retry-after"));
+    error.retryAt = seconds > 0 ? Date.now() + 1000 * seconds : 0;
+    return error;
   }
 }
 

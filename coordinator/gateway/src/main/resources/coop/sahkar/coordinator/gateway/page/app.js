@@ -3,11 +3,12 @@
 import { Notices, useAbout } from "./about.js";
 import { getApiKey, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
+import { rememberedOwner, useChatOwner } from "./chat-owner.js";
 import { chats } from "./chats.js";
 import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
 import { h, render, useEffect, useRef, useState } from "./lib.js";
 import { ReplacementWarning, useMembership } from "./membership.js";
-import { isUnauthorized, useFetch, useResource } from "./requests.js";
+import { isUnauthorized, RETRY_MILLIS, useFetch, useResource } from "./requests.js";
 import { SignInPrompt, useDeviceLink } from "./sign-in-prompt.js";
 import { LANGUAGES } from "./translations.js";
 
@@ -22,8 +23,6 @@ const PAGES = /** @type {const} */ ([
   "invite",
   "help",
 ]);
-
-const RETRY_MILLIS = 3_000;
 
 /** The polling intervals for proposals and devices: on the page that lists them, and elsewhere. */
 const ACTIVE_POLL_MILLIS = 5_000;
@@ -176,18 +175,40 @@ function skipToContent(event) {
  * @param {MouseEvent} event
  */
 function followLink(event) {
-  const href = /** @type {Element} */ (event.target).closest("a")?.getAttribute("href");
+  const link = /** @type {Element} */ (event.target).closest("a");
   const modified = event.ctrlKey || event.metaKey || event.shiftKey;
-  if (!modified && (href === "./" || PAGES.some((page) => page === href))) {
+  if (
+    !link?.href ||
+    link.target ||
+    modified ||
+    event.defaultPrevented ||
+    link.getAttribute("href")?.startsWith("#")
+  ) {
+    return;
+  }
+  const target = link.href.replace(/[?#].*/, "");
+  if (["./", ...PAGES].some((page) => new URL(page, location.href).href === target)) {
     event.preventDefault();
-    history.pushState(history.state, "", href);
+    history.pushState(history.state, "", link.href);
     dispatchEvent(new PopStateEvent("popstate"));
     scrollTo({ top: 0 });
   }
 }
 
+/** Tells the stylesheet the header's height, which depends on the language and the screen. */
+function measureHeader(/** @type {HTMLElement | null} */ header) {
+  if (header) {
+    const { style } = document.documentElement;
+    new ResizeObserver(() =>
+      style.setProperty("--header", `${header.getBoundingClientRect().height}px`),
+    ).observe(header);
+  }
+}
+
 function App() {
-  const [page, setPage] = useState(currentPage);
+  // A page that reads its section and filters from the URL starts afresh at each visit.
+  const [visit, setVisit] = useState(0);
+  const page = currentPage();
   const [, setLanguageState] = useState(getLanguage);
   const { pool, unreachable } = usePool(page === "pool" || page === "operate");
   const about = useAbout();
@@ -197,6 +218,7 @@ function App() {
   const { fragment, close } = useDeviceLink();
   const addsDevice = page === "account" && fragment !== "";
   const { loadedAccount, reloadAccount, accountFailed } = useAccount(page);
+  const departures = useChatOwner(loadedAccount);
   const account = loadedAccount ?? null;
   const loaded = loadedAccount !== undefined;
   const pollMillis = (/** @type {Page} */ name) =>
@@ -218,7 +240,7 @@ function App() {
   }, [adopted.map((proposal) => proposal.id).join()]);
 
   useEffect(() => {
-    const onPopState = () => setPage(currentPage());
+    const onPopState = () => setVisit((count) => count + 1);
     addEventListener("popstate", onPopState);
     addEventListener("click", followLink);
     return () => {
@@ -241,7 +263,7 @@ function App() {
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, t("skip")),
     h(
       "header",
-      {},
+      { ref: measureHeader },
       h(
         "span",
         { class: "brand" },
@@ -280,7 +302,12 @@ function App() {
     h(Notices, { about, account }),
     membership && h(ReplacementWarning, { membership }),
     page !== "invite" && !addsDevice && h(SignInPrompt, { about }),
-    h(ChatPage, { about, account: loadedAccount, hidden: page !== "chat" }),
+    h(ChatPage, {
+      key: `chat ${departures}`,
+      about,
+      account: loadedAccount,
+      hidden: page !== "chat",
+    }),
     page === "pool" && h(PoolPage, { about, account, pool }),
     page === "join" && loaded && h(JoinPage, { about, account }),
     addsDevice && h(DeviceLinkPage, { key: fragment, fragment, account, onClose: close }),
@@ -290,11 +317,16 @@ function App() {
       h(AccountPage, { about, account, membership, reloadAccount }),
     visitedInvite.current &&
       h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
-    page === "help" && h(HelpPage, {}),
-    page === "together" && loaded && h(GovernancePage, { about, account, membership, proposals }),
-    page === "operate" && loaded && h(OperatePage, { about, account, membership, pool }),
+    page === "help" && h(HelpPage, { visit }),
+    page === "together" &&
+      loaded &&
+      h(GovernancePage, { key: visit, about, account, membership, proposals }),
+    page === "operate" &&
+      loaded &&
+      h(OperatePage, { key: visit, about, account, membership, pool }),
   ];
 }
 
 await chats.load();
+chats.setOwner(rememberedOwner());
 render(h(App, {}), /** @type {HTMLElement} */ (document.getElementById("app")));

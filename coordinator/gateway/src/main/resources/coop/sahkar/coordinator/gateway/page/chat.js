@@ -1,25 +1,22 @@
 // The chat page.
 
-import {
-  AboutPool,
-  AccountRequired,
-  AtAGlance,
-  Contact,
-  explanationFor,
-  PublicWarning,
-} from "./about.js";
+import { AboutPool, AccountRequired, AtAGlance, Contact, explanationFor } from "./about.js";
 import { ApiError, getApiKey, getJson } from "./api.js";
 import { Absences } from "./capacity.js";
+import { WARNING_READ_SETTING } from "./chat-owner.js";
+import { ChatBar, SETTINGS_ID } from "./chat-settings.js";
 import { activeRequests, chats, newId, reasoningOf } from "./chats.js";
 import { requestCompletion } from "./completion.js";
 import { Composer, focusComposer } from "./composer.js";
-import { bidiIsolate, formatNumber, formatPercent, getLanguage, t } from "./i18n.js";
+import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
-import { useFetch } from "./requests.js";
-import { defaultSampling, SamplingSettings } from "./sampling.js";
+import { RETRY_MILLIS, useFetch } from "./requests.js";
+import { defaultSampling } from "./sampling.js";
 import { allowsAnyone, ServedBySetting, useServedBy } from "./served-by.js";
+import { loadSetting, saveSetting } from "./settings.js";
 import { ChatList } from "./sidebar.js";
+import { addVersion, selectVersion } from "./versions.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, state: string, encoder?: boolean, vision?: boolean,
@@ -29,7 +26,6 @@ import { ChatList } from "./sidebar.js";
 /** @typedef {import("./governance.js").Account} Account */
 
 const POLL_MILLIS = 15_000;
-const RETRY_MILLIS = 3_000;
 
 /** The number of messages rendered at first and added on request. Keeps long chats fast. */
 const MESSAGES_PER_PAGE = 40;
@@ -131,6 +127,7 @@ function useAutoScroll(content, id, hidden) {
   visible.current = !hidden;
   const [scrolledUp, setScrolledUp] = useState(false);
   const scrollToBottom = () => {
+    atBottom.current = true;
     scrollTo({ top: document.documentElement.scrollHeight });
     scrollTop.current = scrollY;
   };
@@ -167,7 +164,10 @@ function useAutoScroll(content, id, hidden) {
       scrollToBottom();
     }
   }, [content]);
-  return { scrolledUp, scrollToBottom };
+  const stopFollowing = () => {
+    atBottom.current = false;
+  };
+  return { scrolledUp, scrollToBottom, stopFollowing };
 }
 
 /**
@@ -257,99 +257,6 @@ function KeyRequired({ about }) {
   );
 }
 
-/** The model's name, with its state unless it is ready. @param {Model} model */
-function describeModel({ id, state, load_percent = 0, needs_anyone }) {
-  const states = /** @type {Record<string, string>} */ ({
-    on_demand: t("model_on_demand"),
-    loading: t("model_loading", { percent: formatPercent(load_percent, 100) }),
-    unavailable: t("model_unavailable"),
-    gone: t("modelGone"),
-  });
-  const notes = [states[state], needs_anyone && t("needsAnyone")].filter(Boolean);
-  return notes.length > 0 ? `${id} (${notes.join(", ")})` : id;
-}
-
-/** @param {{ models: Model[], model: string, onChange: (chat: Partial<Chat>) => void }} props */
-function ModelPicker({ models, model, onChange }) {
-  const gone = model !== "" && !models.some((candidate) => candidate.id === model);
-  const options = gone ? [{ id: model, name: model, state: "gone" }, ...models] : models;
-  return options.length === 0
-    ? null
-    : h(
-        "label",
-        { class: "model-picker" },
-        t("model"),
-        " ",
-        h(
-          "select",
-          {
-            value: model,
-            onChange: (/** @type {any} */ event) => onChange({ model: event.target.value }),
-          },
-          options.map((candidate) =>
-            h("option", { value: candidate.id, key: candidate.id }, describeModel(candidate)),
-          ),
-        ),
-      );
-}
-
-/**
- * @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void,
- *     children?: import("./lib.js").Children }} props
- */
-function ChatSettings({ models, model, chat, onChange, children }) {
-  const details = models.find((one) => one.id === model);
-  return h(
-    "div",
-    { class: "chat-settings" },
-    details?.reasoning_optional &&
-      h(
-        "label",
-        {},
-        t("reasoning"),
-        " ",
-        h(
-          "select",
-          {
-            name: "reasoning",
-            value: reasoningOf(chat),
-            onChange: (/** @type {any} */ event) => onChange({ reasoning: event.target.value }),
-          },
-          h("option", { value: "" }, t("reasoningDefault")),
-          h("option", { value: "on" }, t("enableReasoning")),
-          h("option", { value: "off" }, t("disableReasoning")),
-        ),
-      ),
-    h(
-      "details",
-      { open: chat.system !== "" },
-      h("summary", {}, t("system")),
-      h("textarea", {
-        "aria-label": t("system"),
-        placeholder: t("systemHint"),
-        rows: 2,
-        dir: "auto",
-        value: chat.system,
-        onInput: (/** @type {any} */ event) => onChange({ system: event.target.value }),
-      }),
-    ),
-    h(SamplingSettings, {
-      defaults: shownSampling(models, model),
-      reasons: details?.reasoning === true,
-    }),
-    children,
-  );
-}
-
-/**
- * @param {Model[]} models
- * @param {string} id
- */
-function shownSampling(models, id) {
-  const model = models.find((one) => one.id === id);
-  return { ...defaultSampling(model), ...model?.defaults };
-}
-
 /**
  * Why the chat's model cannot answer, as far as this user may see it.
  * @param {{ models: Model[], model: string, account: Account | null }} props
@@ -371,6 +278,14 @@ function Outage({ models, model, account }) {
       h("p", { lang: "en" }, explanationFor(explanation, account)),
     ],
   );
+}
+
+/** In full until the user has sent a message, and then as one line. */
+function StrangersWarning() {
+  const props = { class: "caution public-warning" };
+  return loadSetting(WARNING_READ_SETTING)
+    ? h("details", props, h("summary", {}, t("publicWarningBrief")), t("publicWarning"))
+    : h("p", props, t("publicWarning"));
 }
 
 /** @returns {Chat} */
@@ -412,11 +327,17 @@ export function ChatPage({ about, account, hidden }) {
   const [expanded, setExpanded] = useState({ id: "", count: MESSAGES_PER_PAGE });
   const visibleCount = expanded.id === chat.id ? expanded.count : MESSAGES_PER_PAGE;
   // Not recomputed for each new message, so the text that the user is reading does not move.
-  const hiddenCount = useMemo(
+  const firstShown = useMemo(
     () => Math.max(0, chat.messages.length - visibleCount),
     [chat.id, visibleCount],
   );
-  const { scrolledUp, scrollToBottom } = useAutoScroll(chat.messages, chat.id, hidden);
+  // Another tab may have turned to a shorter version.
+  const hiddenCount = firstShown < chat.messages.length ? firstShown : 0;
+  const { scrolledUp, scrollToBottom, stopFollowing } = useAutoScroll(
+    chat.messages,
+    chat.id,
+    hidden,
+  );
   useEffect(() => {
     const showAll = () => setExpanded({ id: chat.id, count: chat.messages.length });
     addEventListener("beforeprint", showAll);
@@ -431,10 +352,18 @@ export function ChatPage({ about, account, hidden }) {
       setDraft(updated);
     }
   };
-  /** @param {import("./chats.js").Message[]} messages */
-  const submit = (messages) => {
-    chats.put({ ...chat, messages, changed: Date.now() });
-    requestCompletion(chat.id, model, defaultSampling(chatModels.find((one) => one.id === model)));
+  /**
+   * @param {import("./chats.js").Message[]} messages
+   * @param {number} [index] the response of which to request another version
+   */
+  const submit = (messages, index) => {
+    if (anyone) {
+      saveSetting(WARNING_READ_SETTING, "yes");
+    }
+    const withoutErrors = messages.map((one) => (one.retry ? { ...one, retry: undefined } : one));
+    chats.put({ ...chat, messages: withoutErrors, changed: Date.now() });
+    const sampling = defaultSampling(chatModels.find((one) => one.id === model));
+    requestCompletion(chat.id, model, sampling, index);
     if (chat === draft) {
       selectChat(chat.id, false);
       setDraft(newChat());
@@ -445,17 +374,24 @@ export function ChatPage({ about, account, hidden }) {
     submit([...chat.messages, { role: "user", text, ...(images.length > 0 && { images }) }]);
   const actions = useRef(/** @type {any} */ ({}));
   Object.assign(actions.current, {
-    edit: (/** @type {number} */ index, /** @type {string} */ text) =>
-      submit([...chat.messages.slice(0, index), { ...chat.messages[index], text }]),
-    regenerate: (/** @type {number} */ index) => submit(chat.messages.slice(0, index)),
+    edit: (/** @type {number} */ index, /** @type {string} */ text) => {
+      const { images } = chat.messages[index];
+      submit(addVersion(chat.messages, index, { role: "user", text, ...(images && { images }) }));
+    },
+    regenerate: (/** @type {number} */ index) => submit(chat.messages, index),
+    selectVersion: (/** @type {number} */ index, /** @type {number} */ version) => {
+      stopFollowing();
+      updateChat({ messages: selectVersion(chat.messages, index, version) });
+    },
     continueResponse: () => sendMessage(t("continue")),
   });
 
   return h(
     "div",
-    { class: "chat-page", hidden },
+    { class: chat.messages.length > 0 && !locked ? "chat-page begun" : "chat-page", hidden },
     h(ChatList, {
       selectedId: chat.id,
+      hidden,
       onSelect: (id) => {
         selectChat(id, true);
         if (id === null) {
@@ -466,18 +402,24 @@ export function ChatPage({ about, account, hidden }) {
     h(
       "main",
       { id: hidden ? undefined : "content" },
-      !locked && models && h(ModelPicker, { models, model, onChange: updateChat }),
+      !locked &&
+        h(
+          ChatBar,
+          {
+            models: anyone
+              ? chatModels.map((one) => ({ ...one, needs_anyone: false }))
+              : chatModels,
+            model: models ? model : "",
+            chat,
+            onChange: updateChat,
+          },
+          h(ServedBySetting, { value: servedBy, onChange: setServedBy }),
+        ),
       locked
         ? h(KeyRequired, { about })
         : chat.messages.length === 0
           ? h(Welcome, { about, ready, hidden, onSend: sendMessage })
           : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
-      !locked &&
-        h(
-          ChatSettings,
-          { models: chatModels, model, chat, onChange: updateChat },
-          h(ServedBySetting, { value: servedBy, onChange: setServedBy }),
-        ),
       hiddenCount > 0 &&
         h(
           "button",
@@ -503,6 +445,7 @@ export function ChatPage({ about, account, hidden }) {
             status: last && activeRequest ? activeRequest.status : null,
             prefill: last ? activeRequest?.prefill : undefined,
             actions: actions.current,
+            about,
             language: getLanguage(),
           });
         }),
@@ -527,16 +470,32 @@ export function ChatPage({ about, account, hidden }) {
             { type: "button", class: "jump", onClick: scrollToBottom },
             `↓ ${t("jumpToLatest")}`,
           ),
+        !chats.persistent &&
+          h(
+            "p",
+            { class: "error", role: "status" },
+            t(chats.database ? "storageFull" : "storageUnavailable"),
+          ),
         unreachable && h("p", { class: "error", role: "status" }, t("coordinatorOffline")),
         !unreachable &&
           !locked &&
           models &&
           !ready &&
           h(Outage, { models, model, account: account ?? null }),
-        !locked && anyone && h(PublicWarning, {}),
+        !locked && anyone && h(StrangersWarning, {}),
         !anyone &&
           chatModels.some((candidate) => candidate.id === model && candidate.needs_anyone) &&
-          h("p", { class: "caution" }, t("needsAnyoneHint")),
+          h(
+            "p",
+            { class: "caution" },
+            t("needsAnyoneHint"),
+            " ",
+            h(
+              "button",
+              { type: "button", class: "link", popovertarget: SETTINGS_ID },
+              t("chatSettings"),
+            ),
+          ),
         h(Composer, {
           busy: activeRequest !== undefined,
           ready,

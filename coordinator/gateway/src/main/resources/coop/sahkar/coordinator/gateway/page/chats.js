@@ -29,11 +29,19 @@ import { awaitRequest, openDatabase } from "./database.js";
  *     interrupted by closing the page is later shown as incomplete
  * @property {string} [problem] the coordinator's error message
  * @property {string | null} [code] the coordinator's error code
+ * @property {number} [retryAt] when a limit allows the next request, in Unix milliseconds
+ * @property {Failure} [retry] why the last attempt at another version failed
+ * @property {Message[][]} [branches] the other versions, each with the messages that follow it
+ * @property {number} [version] this version's place among them
+ */
+
+/** @typedef {Pick<Message, "ended" | "problem" | "code" | "retryAt">} Failure
  */
 
 /**
  * @typedef {object} Chat
  * @property {string} id
+ * @property {string} [owner] the account's id; none for a visitor's chat
  * @property {string} title
  * @property {string} model
  * @property {string} system
@@ -77,8 +85,10 @@ export const activeRequests = new Map();
 
 class ChatStore {
   constructor() {
-    /** Newest first. The array is replaced, never mutated. @type {Chat[]} */
-    this.all = [];
+    /** Those of all owners, newest first. @type {Chat[]} */
+    this.stored = [];
+    /** The id of the account whose chats are shown; empty for a visitor. */
+    this.owner = "";
     /** Whether chats are being persisted. */
     this.persistent = true;
     /** @type {Set<() => void>} */
@@ -98,7 +108,7 @@ class ChatStore {
       this.database = await openDatabase("sahkar", "chats");
       const store = this.database.transaction("chats").objectStore("chats");
       const stored = /** @type {Chat[]} */ (await awaitRequest(store.getAll()));
-      this.all = stored
+      this.stored = stored
         .map((chat) => ({ ...chat, changed: pastTimeOrNow(chat.changed) }))
         .sort(newestFirst);
       this.channel = new BroadcastChannel("sahkar-chats");
@@ -107,6 +117,20 @@ class ChatStore {
       this.persistent = false;
     }
     addEventListener("pagehide", () => this.save());
+    this.notifyListeners();
+  }
+
+  /** The chats that are shown, newest first. */
+  get all() {
+    return this.stored.filter(({ owner }) => !owner || owner === this.owner);
+  }
+
+  /** Shows an account's chats, to which a visitor's belong from now on. @param {string} owner */
+  setOwner(owner) {
+    this.owner = owner;
+    for (const chat of this.all.filter((one) => owner && !one.owner)) {
+      this.put(chat);
+    }
     this.notifyListeners();
   }
 
@@ -123,13 +147,13 @@ class ChatStore {
 
   /** @param {Chat} chat */
   replace(chat) {
-    const others = this.all.filter((other) => other.id !== chat.id);
-    this.all = [chat, ...others].sort(newestFirst);
+    const others = this.stored.filter((other) => other.id !== chat.id);
+    this.stored = [chat, ...others].sort(newestFirst);
   }
 
   /** @param {Chat} chat */
   put(chat) {
-    this.replace(chat);
+    this.replace({ ...chat, owner: this.owner });
     this.unsaved.add(chat.id);
     this.scheduleSave();
     this.notifyListeners();
@@ -137,7 +161,7 @@ class ChatStore {
 
   /** @param {string} id */
   remove(id) {
-    this.all = this.all.filter((chat) => chat.id !== id);
+    this.stored = this.stored.filter((chat) => chat.id !== id);
     this.unsaved.delete(id);
     this.database?.transaction("chats", "readwrite").objectStore("chats").delete(id);
     this.channel?.postMessage({ removed: id });
@@ -151,7 +175,7 @@ class ChatStore {
    * @param {{ removed?: string, written?: string[] }} changes
    */
   async applyRemoteChanges({ removed, written = [] }) {
-    if (removed && this.get(removed)) {
+    if (removed && this.stored.some((chat) => chat.id === removed)) {
       this.remove(removed);
     }
     const store = this.database?.transaction("chats").objectStore("chats");
@@ -186,7 +210,7 @@ class ChatStore {
         this.setPersistent(false); // the disk is full
       };
       for (const id of ids) {
-        const chat = this.get(id);
+        const chat = this.stored.find((one) => one.id === id);
         if (chat) {
           transaction.objectStore("chats").put(chat);
         }
@@ -205,7 +229,8 @@ class ChatStore {
 
   /** Serializes all chats for export. */
   export() {
-    return JSON.stringify({ format: FORMAT, chats: this.all }, null, 1);
+    const chats = this.all.map(({ owner: _, ...chat }) => chat);
+    return JSON.stringify({ format: FORMAT, chats }, null, 1);
   }
 
   /**
@@ -226,7 +251,9 @@ class ChatStore {
           (chat.title || chat.messages.length > 0) && !this.get(chat.id),
       );
     for (const chat of newChats) {
-      this.put(chat);
+      // Another account in this browser may have the same chat.
+      const taken = this.stored.some((other) => other.id === chat.id);
+      this.put(taken ? { ...chat, id: newId() } : chat);
     }
     return newChats.length;
   }
@@ -258,18 +285,34 @@ function parseChat(value) {
     system: stringOrEmpty(value?.system),
     reasoning: reasoningOf(value),
     changed: pastTimeOrNow(value?.changed),
-    messages: (Array.isArray(value?.messages) ? value.messages : []).map(
-      (/** @type {any} */ message) => ({
-        role: message?.role === "user" ? "user" : "assistant",
-        text: stringOrEmpty(message?.text),
-        thought: stringOrEmpty(message?.thought),
-        ...(message?.model && { model: stringOrEmpty(message.model) }),
-        ...(Array.isArray(message?.images) && {
-          images: message.images.map(stringOrEmpty).filter(isDataUrl),
-        }),
-      }),
-    ),
+    messages: parseMessages(value?.messages),
   };
+}
+
+/** @param {any} value @returns {Message[]} */
+function parseMessages(value) {
+  return (Array.isArray(value) ? value : []).map((message) => {
+    /** @type {Message[][]} */
+    const branches = Array.isArray(message?.branches) ? message.branches.map(parseMessages) : [];
+    const { length } = branches;
+    return {
+      role: message?.role === "user" ? "user" : "assistant",
+      text: stringOrEmpty(message?.text),
+      thought: stringOrEmpty(message?.thought),
+      ...(message?.model && { model: stringOrEmpty(message.model) }),
+      ...(Array.isArray(message?.images) && {
+        images: message.images.map(stringOrEmpty).filter(isDataUrl),
+      }),
+      ...(length > 0 &&
+        branches.every((branch) => branch.length > 0) && {
+          branches,
+          version:
+            Number.isInteger(message.version) && branches[message.version]
+              ? message.version
+              : length,
+        }),
+    };
+  });
 }
 
 /** @param {string} question */

@@ -6,6 +6,7 @@ import { activeRequests, chats, reasoningOf, titleOf } from "./chats.js";
 import { formatPercent, t } from "./i18n.js";
 import { samplingFields } from "./sampling.js";
 import { servedByField } from "./served-by.js";
+import { addVersion, revertFailedVersion } from "./versions.js";
 
 /** The minimum time between renders, however fast deltas arrive. */
 const RENDER_INTERVAL_MILLIS = 40;
@@ -162,35 +163,42 @@ class ResponseStream {
       this.flushTimer = undefined;
       const chat = chats.get(this.id);
       if (chat) {
-        const messages = [...chat.messages.slice(0, -1), { ...this.message }];
+        const messages = [
+          ...chat.messages.slice(0, -1),
+          { ...chat.messages.at(-1), ...this.message },
+        ];
         chats.put({ ...chat, messages, changed: Date.now() });
       } else {
-        this.controller.abort(); // the chat was deleted
+        this.controller.abort(); // the chat was deleted, or its owner has signed out
       }
     }
   }
 }
 
 /**
- * Requests a response to the chat's current messages.
+ * Requests a response to the chat's current messages, or another version of an earlier response.
  * @param {string} id the chat id
  * @param {string} model
  * @param {Record<string, number>} sampling the fields that apply unless the user has set them
+ * @param {number} [index] the place of that response
  */
-export async function requestCompletion(id, model, sampling) {
+export async function requestCompletion(id, model, sampling, index) {
   const chat = chats.get(id);
   if (!chat || activeRequests.has(id)) {
     return;
   }
   const controller = new AbortController();
   const stream = new ResponseStream(id, controller);
-  const apiMessages = toApiMessages(chat.messages);
+  const apiMessages = toApiMessages(chat.messages.slice(0, index));
   activeRequests.set(id, { controller, status: t("sending") });
   chats.put({
     ...chat,
     model,
     title: chat.title || titleOf(chat.messages[0]?.text ?? ""),
-    messages: [...chat.messages, stream.message],
+    messages:
+      index === undefined
+        ? [...chat.messages, { ...stream.message }]
+        : addVersion(chat.messages, index, stream.message),
   });
   chats.save();
   try {
@@ -224,6 +232,7 @@ export async function requestCompletion(id, model, sampling) {
       message.ended = "failed";
       message.problem = error.message;
       message.code = error.code;
+      message.retryAt = error.retryAt;
       if (error.status === 401) {
         dispatchEvent(new Event("sahkar-key-required"));
       }
@@ -231,5 +240,11 @@ export async function requestCompletion(id, model, sampling) {
   } finally {
     activeRequests.delete(id);
     stream.flush(true);
+    const latest = chats.get(id);
+    if (latest && index !== undefined) {
+      const messages = revertFailedVersion(latest.messages, chat.messages[index].version ?? 0);
+      chats.put({ ...latest, messages });
+    }
+    chats.save();
   }
 }

@@ -7,6 +7,9 @@ import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
 const INPUT_ID = "message-input";
 const DRAFT_STORAGE_KEY = "sahkar.unsent";
 
+/** Not every touch screen counts the taps of a double tap. */
+const DOUBLE_TAP_MILLIS = 400;
+
 function isTouchScreen() {
   return matchMedia("(pointer: coarse)").matches;
 }
@@ -27,6 +30,10 @@ function saveDraft(text) {
   } catch {
     // The text is too long or storage is unavailable: the draft lasts until the page is unloaded.
   }
+}
+
+export function clearDraft() {
+  saveDraft("");
 }
 
 /** Focuses the input, except on touch screens, where the keyboard would cover half the page. */
@@ -66,11 +73,12 @@ export function Composer({ busy, ready, vision, hidden, onSend, onStop }) {
   };
   const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
   useLayoutEffect(() => {
-    if (field.current) {
+    // A hidden field has no height to measure.
+    if (field.current && !hidden) {
       field.current.style.height = "auto";
       field.current.style.height = `${field.current.scrollHeight + 2}px`;
     }
-  }, [text]);
+  }, [text, hidden]);
   useEffect(() => {
     if (document.activeElement === document.body) {
       focusComposer();
@@ -92,19 +100,22 @@ export function Composer({ busy, ready, vision, hidden, onSend, onStop }) {
       setText("");
     }
   };
-  const onStopClick = (/** @type {Event} */ event) => {
-    event.preventDefault(); // by the time of the default action, this is the Send button
-    onStop();
+  const lastClickMillis = useRef(Number.NEGATIVE_INFINITY);
+  // Send and Stop are one button, so the second half of a double click must not count.
+  const onClick = (/** @type {MouseEvent} */ event) => {
+    const byPointer = event.detail > 0;
+    if (
+      event.detail > 1 ||
+      (byPointer && event.timeStamp - lastClickMillis.current < DOUBLE_TAP_MILLIS)
+    ) {
+      return;
+    }
+    lastClickMillis.current = event.timeStamp;
+    (busy ? onStop : submit)();
   };
   return h(
-    "form",
-    {
-      class: "composer",
-      onSubmit: (/** @type {Event} */ event) => {
-        event.preventDefault();
-        submit();
-      },
-    },
+    "div",
+    { class: "composer" },
     attachments.error && h("p", { class: "error", role: "alert" }, attachments.error),
     images.length > 0 &&
       h(ImageList, {
@@ -132,13 +143,17 @@ export function Composer({ busy, ready, vision, hidden, onSend, onStop }) {
         }
       },
     }),
-    busy
-      ? h(
-          "button",
-          { type: "button", class: "primary", ref: button, onClick: onStopClick },
-          t("stop"),
-        )
-      : // Stays enabled without text; otherwise pressing "Stop" would lose keyboard focus.
-        h("button", { class: "primary", disabled: !ready || !attachments.ready }, t("send")),
+    // Stays enabled without text; otherwise pressing "Stop" would lose keyboard focus.
+    h(
+      "button",
+      {
+        type: "button",
+        class: "primary",
+        ref: button,
+        disabled: !busy && !(ready && attachments.ready),
+        onClick,
+      },
+      t(busy ? "stop" : "send"),
+    ),
   );
 }

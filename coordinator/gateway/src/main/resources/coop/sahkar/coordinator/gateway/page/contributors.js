@@ -1,5 +1,6 @@
 // The list of contributors, and the ledger of one account.
 
+import { SearchField } from "./controls.js";
 import { bidiIsolate, formatCredits, formatRoundedCredits, formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
@@ -98,7 +99,9 @@ export function Contributors({ account }) {
   const ownAccount = account?.account ?? "";
   const guest = account?.role === "guest";
   useEffect(() => setName(""), [ownAccount]);
-  const ledger = useFetch(`v1/ledger?givers=true&first=${first}&count=${PAGE_SIZE}`);
+  const [search, setSearch] = useState("");
+  const query = new URLSearchParams({ search: search.trim() });
+  const ledger = useFetch(`v1/ledger?givers=true&first=${first}&count=${PAGE_SIZE}&${query}`);
   /** @type {Balance[]} */
   const contributors = ledger.value?.data ?? [];
   return h(
@@ -107,7 +110,18 @@ export function Contributors({ account }) {
     h("h2", { id: "contributors" }, t("contributors")),
     h("p", {}, t("contributorsIntro")),
     ledger.error,
-    ledger.value && contributors.length === 0 && h("p", { class: "muted" }, t("noContributors")),
+    (ledger.value?.total > PAGE_SIZE || search) &&
+      h(SearchField, {
+        label: t("searchIn", { title: t("contributors") }),
+        value: search,
+        onInput: (text) => {
+          setSearch(text);
+          setFirst(0);
+        },
+      }),
+    ledger.value &&
+      contributors.length === 0 &&
+      h("p", { class: "muted" }, t(search ? "nothingFound" : "noContributors")),
     contributors.length > 0 &&
       h(
         "p",

@@ -31,6 +31,17 @@ export function Copyable({ text, label = "", id }) {
   );
 }
 
+/** @param {{ label: string, value: string, onInput: (text: string) => void }} props */
+export function SearchField({ label, value, onInput }) {
+  return h("input", {
+    type: "search",
+    "aria-label": label,
+    placeholder: label,
+    value,
+    onInput: (/** @type {any} */ event) => onInput(event.target.value),
+  });
+}
+
 /** Saves a file on the user's computer. @param {string} name @param {Blob} file */
 export function download(name, file) {
   const link = document.createElement("a");

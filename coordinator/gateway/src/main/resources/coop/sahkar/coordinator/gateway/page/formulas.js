@@ -68,7 +68,9 @@ function typesetFormula(typesetter, element) {
   const rendered = document.createElement("span");
   const displayMode = delimiter === "$$" || delimiter === "\\[";
   try {
-    typesetter.render(formula, rendered, { displayMode, output: "mathml", strict: false });
+    // In TeX, a percent sign would hide the rest of its line.
+    const source = formula.replace(/(?<!\\)%/g, "\\%");
+    typesetter.render(source, rendered, { displayMode, output: "mathml", strict: false });
   } catch {
     return; // leave the source text
   }

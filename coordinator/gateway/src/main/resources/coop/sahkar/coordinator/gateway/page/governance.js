@@ -17,6 +17,7 @@ import { Tabs, useSection } from "./tabs.js";
 /**
  * The account of this browser's API key.
  * @typedef {object} Account
+ * @property {string | null} id
  * @property {string | null} account
  * @property {"operator" | "member" | "guest" | "service" | null} role
  * @property {boolean} votes whether the account may vote
@@ -62,7 +63,7 @@ export function AccountStatus({ account, membership, promptKey }) {
     h(ConfirmButton, {
       label: t("keyRemove"),
       name: t("keyRemove"),
-      warning: signOutWarning(account, membership),
+      warning: `${signOutWarning(account, membership)} ${t("signOutHidesChats")}`,
 
       onConfirm: signOut,
     }),

@@ -1,124 +1,149 @@
-// The manual, which the coordinator serves as the Markdown files of its own release.
+// The manual's page, with its contents and its search.
 
+import { SearchField } from "./controls.js";
 import { t } from "./i18n.js";
-import { escapeHtml, h, Marked, useEffect, useRef, useState } from "./lib.js";
-import { sanitize } from "./markdown.js";
+import { h, useEffect, useLayoutEffect, useRef, useState } from "./lib.js";
+import { fetchPage, INDEX_PAGE, pageUrl, searchManual } from "./manual.js";
 
-/** The guides for users and donors, each with the key of its title. The first is the default. */
+/** The pages for users and donors, each with the key of its title. The first is the default. */
 const GUIDES = /** @type {const} */ ([
   ["guides/use", "guideUse"],
+  ["clients", "guideClients"],
   ["guides/lend", "guideLend"],
   ["guides/java", "guideJava"],
   ["guides/privacy", "guidePrivacy"],
   ["guides/troubleshooting", "guideTroubleshooting"],
+  [INDEX_PAGE, "guideIndex"],
 ]);
 
-/** The address that the manual's examples use for a pool. */
-const EXAMPLE_POOL = "https://pool.example.org";
+/** As in the stylesheet. */
+const WIDE_SCREEN = "(min-width: 52.01rem)";
 
-/** A page that is served, by its path in the repository. The internals are not. */
-const SERVED_PAGE = /^\/docs\/((?:guides\/)?[a-z-]+)\.md$/;
+/** @typedef {{ page: string, title: string, headings: { id: string, text: string }[] }} Outline */
 
-/** @param {string} page @param {string} [fragment] */
-function pageUrl(page, fragment = "") {
-  return new URL(`help?page=${page}${fragment}`, location.href).href;
-}
-
-/**
- * Returns where a link of a page leads; null if its target is only in the repository.
- * @param {string} page
- * @param {string} href
- */
-function linkTarget(page, href) {
-  const url = new URL(href, `file:///docs/${page}.md`);
-  if (url.protocol !== "file:") {
-    return href;
+/** @param {{ outline: Outline | null }} props the page that is shown */
+function Contents({ outline }) {
+  /** @type {Map<string, string>} */
+  const titles = new Map(GUIDES.map(([page, title]) => [page, t(title)]));
+  if (outline && !titles.has(outline.page)) {
+    titles.set(outline.page, outline.title);
   }
-  const served = SERVED_PAGE.exec(url.pathname)?.[1];
-  return served ? pageUrl(served, url.hash) : null;
-}
-
-/** @param {string} page @param {string} markdown */
-function renderPage(page, markdown) {
-  const marked = new Marked({
-    gfm: true,
-    renderer: {
-      html: () => "",
-      image: () => "",
-      link({ href, tokens }) {
-        const target = linkTarget(page, href);
-        const text = this.parser.parseInline(tokens);
-        return target ? `<a href="${escapeHtml(target)}">${text}</a>` : text;
-      },
-    },
-  });
-  const text = markdown.replaceAll(EXAMPLE_POOL, location.origin);
-  const fragment = sanitize(marked.parse(text, { async: false }));
-  for (const heading of fragment.querySelectorAll("h2, h3")) {
-    heading.id = (heading.textContent ?? "")
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}_ -]/gu, "")
-      .replaceAll(" ", "-");
-  }
-  for (const wide of fragment.querySelectorAll("table, pre")) {
-    const frame = Object.assign(document.createElement("div"), { className: "scroll-x" });
-    frame.tabIndex = 0;
-    wide.replaceWith(frame);
-    frame.append(wide);
-  }
-  return fragment;
-}
-
-/** @param {string} page */
-async function fetchPage(page) {
-  const response = await fetch(`page/manual/${encodeURIComponent(page.replace("/", "."))}.md`);
-  if (!response.ok) {
-    throw new Error(`status ${response.status}`);
-  }
-  return renderPage(page, await response.text());
-}
-
-function requestedPage() {
-  return new URLSearchParams(location.search).get("page") ?? GUIDES[0][0];
-}
-
-export function HelpPage() {
-  const [page, setPage] = useState(requestedPage);
-  useEffect(() => {
-    const onPopState = () => setPage(requestedPage());
-    addEventListener("popstate", onPopState);
-    return () => removeEventListener("popstate", onPopState);
-  }, []);
-  const article = useRef(/** @type {HTMLElement | null} */ (null));
-  const [failed, setFailed] = useState(false);
-  useEffect(() => {
-    setFailed(false);
-    fetchPage(page).then(
-      (content) => {
-        article.current?.replaceChildren(content);
-        document.getElementById(location.hash.slice(1))?.scrollIntoView();
-      },
-      () => setFailed(true),
-    );
-  }, [page]);
-  return h(
-    "main",
-    { id: "content", class: "page narrow manual" },
+  const entry = (/** @type {[string, string]} */ [page, title]) =>
     h(
-      "nav",
-      { "aria-label": t("help") },
-      GUIDES.map(([name, title]) =>
+      "li",
+      { key: page },
+      h(
+        "a",
+        { href: pageUrl(page), "aria-current": page === outline?.page ? "page" : undefined },
+        title,
+      ),
+      page === outline?.page &&
         h(
-          "a",
-          { href: pageUrl(name), "aria-current": name === page ? "page" : undefined },
-          t(title),
+          "ul",
+          { lang: "en" },
+          outline.headings.map(({ id, text }) =>
+            h("li", {}, h("a", { href: pageUrl(page, `#${id}`) }, text)),
+          ),
+        ),
+    );
+  return h(
+    "details",
+    { class: "contents", open: matchMedia(WIDE_SCREEN).matches },
+    h("summary", {}, t("contents")),
+    h("ul", {}, [...titles].map(entry)),
+  );
+}
+
+/** @param {{ query: string }} props */
+function SearchResults({ query }) {
+  const [found, setFound] = useState(
+    /** @type {import("./manual.js").Section[] | "failed" | null} */ (null),
+  );
+  useEffect(() => {
+    searchManual(query).then(setFound, () => setFound("failed"));
+  }, [query]);
+  const results = Array.isArray(found) ? found : [];
+  const status = !found
+    ? t("searching")
+    : found === "failed"
+      ? t("pageNotLoaded")
+      : results.length === 0 && t("nothingInHelp");
+  return h(
+    "section",
+    { class: "results" },
+    h("h1", {}, t("searchResults")),
+    h("p", { role: "status", class: "muted" }, status),
+    h(
+      "ul",
+      { lang: "en" },
+      results.map(({ url, title, heading, text }) =>
+        h(
+          "li",
+          {},
+          h("a", { href: url }, heading === title ? title : `${title}: ${heading}`),
+          h("p", {}, text),
         ),
       ),
     ),
-    failed && [
-      h("h1", {}, t("help")),
-      h("p", { class: "error", role: "alert" }, t("guideNotLoaded")),
-    ],
-    h("article", { ref: article, class: "markdown", lang: "en", hidden: failed }),
+  );
+}
+
+/** @param {{ visit: number }} props `visit` changes when a link is followed */
+export function HelpPage({ visit }) {
+  const page = new URLSearchParams(location.search).get("page") ?? GUIDES[0][0];
+  const article = useRef(/** @type {HTMLElement | null} */ (null));
+  const [outline, setOutline] = useState(/** @type {Outline | null} */ (null));
+  const [failed, setFailed] = useState(false);
+  const [search, setSearch] = useState({ visit, text: "" });
+  const query = search.visit === visit ? search.text : "";
+  useEffect(() => {
+    let current = true;
+    setFailed(false);
+    fetchPage(page).then(
+      (content) => {
+        if (current) {
+          const title = content.querySelector("h1")?.textContent ?? page;
+          const headings = [...content.querySelectorAll("h2")].map(({ id, textContent }) => ({
+            id,
+            text: textContent ?? "",
+          }));
+          article.current?.replaceChildren(content);
+          setOutline({ page, title, headings });
+        }
+      },
+      () => setFailed(current),
+    );
+    return () => {
+      current = false;
+    };
+  }, [page]);
+  useLayoutEffect(() => {
+    document.getElementById(location.hash.slice(1))?.scrollIntoView();
+  }, [outline, visit]);
+  const searching = query.trim() !== "";
+  return h(
+    "main",
+    { id: "content", class: "page manual" },
+    h(
+      "nav",
+      { "aria-label": t("help") },
+      h(SearchField, {
+        label: t("searchHelp"),
+        value: query,
+        onInput: (text) => setSearch({ visit, text }),
+      }),
+      h(Contents, { key: visit, outline }),
+    ),
+    h(
+      "div",
+      {},
+      searching && h(SearchResults, { query }),
+      failed &&
+        !searching && [
+          h("h1", {}, t("help")),
+          h("p", { class: "error", role: "alert" }, t("guideNotLoaded")),
+        ],
+      h("article", { ref: article, class: "markdown", lang: "en", hidden: failed || searching }),
+    ),
   );
 }

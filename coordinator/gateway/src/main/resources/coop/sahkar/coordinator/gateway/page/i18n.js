@@ -1,5 +1,6 @@
 // Localization and formatting.
 
+import { loadSetting, saveSetting } from "./settings.js";
 import { LANGUAGES, TEXTS } from "./translations.js";
 
 /** @typedef {keyof typeof TEXTS} TextKey */
@@ -9,15 +10,10 @@ const LANGUAGE_STORAGE_KEY = "sahkar.language";
 
 /** @returns {Language} */
 function preferredLanguage() {
-  let stored = null;
-  try {
-    stored = localStorage.getItem(LANGUAGE_STORAGE_KEY);
-  } catch {
-    // Fall back to the browser's language.
-  }
+  const stored = loadSetting(LANGUAGE_STORAGE_KEY);
   return /** @type {Language} */ (
     [stored, ...navigator.languages.map((tag) => tag.slice(0, 2))].find(
-      (tag) => tag !== null && tag in LANGUAGES,
+      (tag) => tag in LANGUAGES,
     ) ?? "en"
   );
 }
@@ -34,11 +30,7 @@ export function getLanguage() {
 export function setLanguage(tag) {
   language = /** @type {Language} */ (tag);
   document.documentElement.lang = tag;
-  try {
-    localStorage.setItem(LANGUAGE_STORAGE_KEY, tag);
-  } catch {
-    // The choice lasts until the page is closed.
-  }
+  saveSetting(LANGUAGE_STORAGE_KEY, tag);
 }
 
 /**

@@ -165,15 +165,7 @@ function AccountCreated({ about, created, account, membership }) {
       t("signupDone", { name: bidiIsolate(created.account) }),
     ),
     h("p", { class: "lead" }, t("signupSignedIn")),
-    h(
-      "p",
-      { class: "choices" },
-      h("a", { class: "button primary", href: "./" }, t("startChat")),
-      created.role === "operator" &&
-        h("a", { class: "button", href: "operate" }, t("operateTitle")),
-    ),
-    h(StorageWarning, {}),
-    account && membership?.signs && h(RecoveryCode, { membership }),
+
     section(
       "your-key",
       t("yourKey"),
@@ -193,6 +185,16 @@ function AccountCreated({ about, created, account, membership }) {
         exists: true,
         initial: created.recovery_code,
       }),
+    account && membership?.signs && h(RecoveryCode, { membership }),
+    h(StorageWarning, {}),
+    // After what is shown only once, since a phone shows little else.
+    h(
+      "p",
+      { class: "choices next" },
+      h("a", { class: "button primary", href: "./" }, t("startChat")),
+      created.role === "operator" &&
+        h("a", { class: "button", href: "operate" }, t("operateTitle")),
+    ),
     created.role !== "guest" &&
       section(
         "voting",
@@ -254,7 +256,6 @@ export function InvitePage({ about, account, membership, hidden }) {
     storeSecret("");
     setApiKey(newAccount.key);
     setCreated(newAccount);
-    dispatchEvent(new Event("sahkar-key-set"));
   };
   if (hidden || about === null || link.read === 0) {
     return null;

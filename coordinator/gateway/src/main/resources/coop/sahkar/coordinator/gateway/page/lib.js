@@ -12,6 +12,8 @@ export const { useEffect, useLayoutEffect, useMemo, useRef, useState } = hooks;
 
 /** @type {typeof import("marked").Marked} */
 export const Marked = globals.marked.Marked;
+/** @type {typeof import("marked").Tokenizer} */
+export const Tokenizer = globals.marked.Tokenizer;
 /** @type {import("dompurify").DOMPurify} */
 export const purify = globals.DOMPurify;
 

@@ -1,6 +1,7 @@
 // The pool's machines, paginated because there may be ten thousand.
 
 import { describeAbsence } from "./capacity.js";
+import { SearchField } from "./controls.js";
 import {
   bidiIsolate,
   formatBytes,
@@ -216,12 +217,10 @@ export function Machines({ pool, revision, renderActions }) {
     "section",
     { "aria-labelledby": "machines" },
     h("h2", { id: "machines" }, t("machinesTitle")),
-    h("input", {
-      type: "search",
-      "aria-label": t("search"),
-      placeholder: t("search"),
+    h(SearchField, {
+      label: t("search"),
       value: filter.name,
-      onInput: (/** @type {any} */ event) => applyFilter({ name: event.target.value }),
+      onInput: (name) => applyFilter({ name }),
     }),
     h(
       "div",

@@ -1,6 +1,6 @@
 // Lists the members, the operators and the candidates for admission.
 
-import { section } from "./controls.js";
+import { SearchField, section } from "./controls.js";
 import { formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { fold, Pagination } from "./tables.js";
@@ -53,13 +53,7 @@ export function Members({ data, applicants: allApplicants = [] }) {
     "members",
     t("members"),
     data.length + allApplicants.length > PAGE_SIZE &&
-      h("input", {
-        type: "search",
-        "aria-label": t("search"),
-        placeholder: t("search"),
-        value: search,
-        onInput: (/** @type {any} */ event) => setSearch(event.target.value),
-      }),
+      h(SearchField, { label: t("search"), value: search, onInput: setSearch }),
     h(Group, { group: "voters", members: members.filter((member) => member.votes) }),
     h(Group, { group: "operators", members: members.filter((member) => member.operator) }),
     h(Group, { group: "candidates", members: members.filter((member) => !member.votes) }),

@@ -1,22 +1,38 @@
 // One chat message and its actions.
 
-import { sendJson } from "./api.js";
+import { HowToJoin } from "./about.js";
+import { getApiKey, sendJson } from "./api.js";
 import { isSendKey } from "./composer.js";
-import { copyToClipboard, formatNumber, t } from "./i18n.js";
+import { copyToClipboard, formatNumber, formatTime, t } from "./i18n.js";
 import { ImageList } from "./images.js";
 import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { escapeBidiControls } from "./markdown.js";
 import { renderApiError, useAction } from "./requests.js";
 import { ResponseBody } from "./response.js";
 import { Ring } from "./ring.js";
+import { countVersions } from "./versions.js";
 
 /** @typedef {import("./chats.js").Message} Message */
 
 /**
  * @typedef {object} Actions
- * @property {(index: number, text: string) => void} edit replaces a question and resubmits it
- * @property {(index: number) => void} regenerate regenerates a response
+ * @property {(index: number, text: string) => void} edit sends a new version of a question
+ * @property {(index: number) => void} regenerate requests a new version of a response
+ * @property {(index: number, version: number) => void} selectVersion
  * @property {() => void} continueResponse asks the model to continue its last response
+ */
+
+/**
+ * @typedef {object} Props
+ * @property {Message} message
+ * @property {number} index
+ * @property {boolean} idle whether no request is running
+ * @property {boolean} last
+ * @property {string | null} status the status text while the message is streaming
+ * @property {number} [prefill]
+ * @property {Actions} actions
+ * @property {import("./about.js").About | null} about
+ * @property {string} language
  */
 
 /** Questions with more characters or lines are collapsed. */
@@ -30,13 +46,15 @@ const REPORT_WITHIN_MILLIS = 3_600_000;
 
 /**
  * `onDone` receives the edited text, or null if the edit is cancelled.
- * @param {{ text: string, onDone: (text: string | null) => void }} props
+ * @param {{ text: string, idle: boolean, onDone: (text: string | null) => void }} props
  */
-function Editor({ text, onDone }) {
+function Editor({ text, idle, onDone }) {
   const [draft, setDraft] = useState(text);
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    onDone(draft.trim() || null);
+    if (idle) {
+      onDone(draft.trim() || null);
+    }
   };
   return h(
     "form",
@@ -58,12 +76,45 @@ function Editor({ text, onDone }) {
     }),
     h("small", {}, t("editNote")),
     h("button", { type: "button", onClick: () => onDone(null) }, t("cancel")),
-    h("button", { class: "primary" }, t("send")),
+    h("button", { class: "primary", disabled: !idle }, t("send")),
   );
 }
 
-/** @param {{ message: Message, index: number, idle: boolean, actions: Actions }} props */
-function UserMessage({ message, index, idle, actions }) {
+/** Steps through a message's versions. @param {Props} props */
+function VersionPicker({ message, index, idle, actions }) {
+  const [version, count] = [message.version ?? 0, countVersions(message)];
+  const button = (
+    /** @type {number} */ target,
+    /** @type {string} */ label,
+    /** @type {string} */ sign,
+  ) => {
+    // A disabled button would lose the keyboard's focus.
+    const enabled = idle && target >= 0 && target < count;
+    return h(
+      "button",
+      {
+        type: "button",
+        "aria-label": label,
+        "aria-disabled": !enabled,
+        onClick: () => enabled && actions.selectVersion(index, target),
+      },
+      sign,
+    );
+  };
+  return count === 1
+    ? null
+    : h(
+        "span",
+        { class: "versions" },
+        button(version - 1, t("previousVersion"), "‹"),
+        h("span", { role: "status" }, `${formatNumber(version + 1)} / ${formatNumber(count)}`),
+        button(version + 1, t("nextVersion"), "›"),
+      );
+}
+
+/** @param {Props} props */
+function UserMessage(props) {
+  const { message, index, idle, actions } = props;
   const [editing, setEditing] = useState(false);
   const [expanded, setExpanded] = useState(false);
   const wasEditing = useRef(false);
@@ -77,6 +128,7 @@ function UserMessage({ message, index, idle, actions }) {
   if (editing) {
     return h(Editor, {
       text: message.text,
+      idle,
       onDone: (text) => {
         setEditing(false);
         if (text !== null) {
@@ -98,19 +150,19 @@ function UserMessage({ message, index, idle, actions }) {
         { class: long && !expanded ? "message-text collapsed" : "message-text", dir: "auto" },
         escapeBidiControls(message.text),
       ),
-    (idle || long) &&
-      h(
-        "div",
-        { class: "actions" },
-        long &&
-          h(
-            "button",
-            { type: "button", "aria-expanded": expanded, onClick: () => setExpanded(!expanded) },
-            t(expanded ? "showLess" : "showAll"),
-          ),
-        idle &&
-          h("button", { type: "button", ref: button, onClick: () => setEditing(true) }, t("edit")),
-      ),
+    h(
+      "div",
+      { class: "actions" },
+      h(VersionPicker, props),
+      long &&
+        h(
+          "button",
+          { type: "button", "aria-expanded": expanded, onClick: () => setExpanded(!expanded) },
+          t(expanded ? "showLess" : "showAll"),
+        ),
+      idle &&
+        h("button", { type: "button", ref: button, onClick: () => setEditing(true) }, t("edit")),
+    ),
   );
 }
 
@@ -151,19 +203,24 @@ function ReportButton({ responseId }) {
   );
 }
 
-/** @param {Message} message */
-function renderSpeed(message) {
-  if (!message.tokens || !message.millis) {
-    return null;
-  }
-  const rate = formatNumber((message.tokens * 1000) / message.millis, {
-    maximumSignificantDigits: 2,
-  });
-  return h("span", { class: "speed" }, t("speed", { tokens: message.tokens, rate }));
+/** @param {import("./chats.js").Failure} failure @param {Props["about"]} about */
+function renderLimit({ problem, retryAt }, about) {
+  // The time has no seconds, so it is rounded up.
+  const when = retryAt && formatTime(Math.ceil(retryAt / 60_000) * 60);
+  return h(
+    "div",
+    { class: "error limit", role: "alert" },
+    h("p", {}, when ? t("limitReachedUntil", { when }) : t("limitReached")),
+    !getApiKey() &&
+      (about?.open_signup
+        ? h("p", {}, t("keyRaisesLimit"), " ", h("a", { href: "invite" }, t("getFreeKey")))
+        : h(HowToJoin, { about })),
+    h("details", {}, h("summary", {}, t("details")), h("small", { lang: "en" }, problem)),
+  );
 }
 
-/** @param {Message} message */
-function renderFinishReason(message) {
+/** @param {import("./chats.js").Failure & { text?: string }} message @param {Props["about"]} about */
+function renderFinishReason(message, about) {
   switch (message.ended) {
     case "stopped":
       return h("p", { class: "note" }, t("stopped"));
@@ -178,17 +235,17 @@ function renderFinishReason(message) {
         t(message.text ? "connectionLost" : "connectionFailed"),
       );
     case "failed":
-      return renderApiError(message.problem ?? "", message.code);
+      return message.code === "rate_limit_exceeded"
+        ? renderLimit(message, about)
+        : renderApiError(message.problem ?? "", message.code);
     default:
       return null;
   }
 }
 
-/**
- * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
- *     prefill?: number, actions: Actions }} props
- */
-function AssistantMessage({ message, index, idle, last, status, prefill, actions }) {
+/** @param {Props} props */
+function AssistantMessage(props) {
+  const { message, index, idle, last, status, prefill, actions, about } = props;
   const streaming = status !== null;
   return h(
     "div",
@@ -203,12 +260,14 @@ function AssistantMessage({ message, index, idle, last, status, prefill, actions
     h(ResponseBody, { text: message.text, streaming }),
     status && h("p", { class: "progress-text", role: "status" }, status),
     prefill !== undefined && h("progress", { value: prefill, "aria-label": status }),
-    !streaming && renderFinishReason(message),
+    !streaming && renderFinishReason(message, about),
+
     h(Ring, { message, streaming }),
     !streaming &&
       h(
         "div",
         { class: "actions" },
+        h(VersionPicker, props),
         message.text &&
           h(
             "button",
@@ -224,8 +283,7 @@ function AssistantMessage({ message, index, idle, last, status, prefill, actions
           message.ended &&
           message.text &&
           h("button", { type: "button", onClick: () => actions.continueResponse() }, t("continue")),
-        last &&
-          idle &&
+        idle &&
           h(
             "button",
             { type: "button", onClick: () => actions.regenerate(index) },
@@ -234,21 +292,17 @@ function AssistantMessage({ message, index, idle, last, status, prefill, actions
         message.responseId &&
           Date.now() - (message.startedAt ?? 0) < REPORT_WITHIN_MILLIS &&
           h(ReportButton, { key: message.responseId, responseId: message.responseId }),
-        message.model && h("bdi", { class: "answered-by" }, message.model),
-        renderSpeed(message),
       ),
+    message.retry && renderFinishReason(message.retry, about),
   );
 }
 
 /**
- * Re-renders a message only when it changes, which in a long chat is only the last one. `idle`
- * means that no request is running, and `status` is the status text while the
- * message is streaming, or null.
- * @param {{ message: Message, index: number, idle: boolean, last: boolean, status: string | null,
- *     prefill?: number, actions: Actions, language: string }} props
+ * Re-renders a message only when it changes, which in a long chat is only the last one.
+ * @param {Props} props
  */
 export function ChatMessage(props) {
-  const { message, index, idle, last, status, language } = props;
+  const { message, index, idle, last, status, about, language } = props;
   return useMemo(
     () =>
       h(
@@ -259,6 +313,6 @@ export function ChatMessage(props) {
         h("h2", { class: "visually-hidden" }, t(message.role === "user" ? "youSaid" : "modelSaid")),
         message.role === "user" ? h(UserMessage, props) : h(AssistantMessage, props),
       ),
-    [message, index, idle, last, status, language],
+    [message, index, idle, last, status, about, getApiKey(), language],
   );
 }

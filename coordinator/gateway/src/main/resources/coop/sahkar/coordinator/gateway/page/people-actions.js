@@ -31,12 +31,12 @@ export function durationField(name, label, options = durationOptions()) {
  * @param {Verb} verb
  * @param {import("./people.js").Person} person
  */
-export function appliesTo(verb, { role, suspension, votes }) {
+export function appliesTo(verb, { role, suspension }) {
   return {
     tier: true,
     suspend: role !== "operator" && !suspension,
     reinstate: Boolean(suspension),
-    admit: !suspension && (role === "guest" || (role === "member" && !votes)),
+    admit: !suspension && role === "guest",
     delete: role === "guest",
   }[verb];
 }

@@ -6,7 +6,7 @@ import { focusOnMount, h, useEffect, useState } from "./lib.js";
 
 export const MAX_REASON_CHARS = 500;
 
-const RETRY_MILLIS = 3_000;
+export const RETRY_MILLIS = 3_000;
 
 /** A failure in the browser, as opposed to a failed request. */
 export class LocalError extends Error {

@@ -77,19 +77,36 @@ class IncrementalRenderer {
    * @returns the tokens that were not rendered
    */
   renderCompleteBlocks(tokens, lastMayGrow) {
-    const lastIndex = tokens.findLastIndex((token) => token.type !== "space");
-    const completeCount = lastMayGrow ? Math.max(0, lastIndex) : tokens.length;
-    this.append(renderBlocks(tokens.slice(0, completeCount)));
-    this.renderedChars += tokens
-      .slice(0, completeCount)
-      .reduce((sum, token) => sum + token.raw.length, 0);
-    return tokens.slice(completeCount);
+    const count = lastMayGrow ? this.countComplete(tokens) : tokens.length;
+    const complete = tokens.slice(0, count);
+    this.append(renderBlocks(complete));
+    this.renderedChars += complete.reduce((sum, token) => sum + token.raw.length, 0);
+    return tokens.slice(count);
+  }
+
+  /**
+   * Counts the leading tokens that later text cannot change. An unfinished line may yet turn out to
+   * continue the block before it. Marked's `raw` is not always the source, so it is compared.
+   * @param {import("./markdown.js").Token[]} tokens
+   */
+  countComplete(tokens) {
+    let [count, offset] = [0, this.renderedChars];
+    for (const [index, { type, raw }] of tokens.entries()) {
+      if (type !== "space" && this.text.includes("\n", offset)) {
+        count = index;
+      }
+      if (!this.text.startsWith(raw, offset)) {
+        break;
+      }
+      offset += raw.length;
+    }
+    return count;
   }
 
   /** @param {DocumentFragment} fragment */
   append(fragment) {
-    for (const code of fragment.querySelectorAll("pre > code")) {
-      addCodeToolbar(/** @type {HTMLElement} */ (code));
+    for (const block of fragment.querySelectorAll(".code")) {
+      addCopyButton(block);
     }
     for (const table of fragment.querySelectorAll("table")) {
       const wrapper = document.createElement("div");
@@ -138,27 +155,15 @@ class IncrementalRenderer {
   }
 }
 
-/**
- * Adds a toolbar above a code block, with its language and a copy button.
- * @param {HTMLElement} code
- */
-function addCodeToolbar(code) {
-  const language = /language-([\w+#-]+)/.exec(code.className)?.[1] ?? "";
-  const bar = document.createElement("div");
-  bar.className = "codebar";
-  const label = document.createElement("span");
-  label.textContent = language;
-  const copyButton = document.createElement("button");
-  copyButton.type = "button";
-  copyButton.textContent = t("copy");
-  copyButton.onclick = () => copyToClipboard(code.textContent ?? "", copyButton);
-  bar.append(label, copyButton);
-  const pre = /** @type {HTMLElement} */ (code.parentElement);
+/** @param {Element} block a code block, below its toolbar */
+function addCopyButton(block) {
+  const pre = /** @type {HTMLElement} */ (block.lastElementChild);
   pre.tabIndex = 0;
-  const wrapper = document.createElement("div");
-  wrapper.className = "code";
-  pre.replaceWith(wrapper);
-  wrapper.append(bar, pre);
+  const button = document.createElement("button");
+  button.type = "button";
+  button.textContent = t("copy");
+  button.onclick = () => copyToClipboard(pre.textContent ?? "", button);
+  block.firstElementChild?.append(button);
 }
 
 /** @param {HTMLElement} container */

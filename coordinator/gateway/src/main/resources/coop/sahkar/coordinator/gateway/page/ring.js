@@ -1,6 +1,6 @@
-// Shows the machines that generate a response, as the ring that each token travels around.
+// One line about what generated a response. It opens to the ring that each token travels around.
 
-import { bidiIsolate, formatLayers, formatMachineCount, t } from "./i18n.js";
+import { bidiIsolate, formatLayers, formatMachineCount, formatNumber, t } from "./i18n.js";
 import { h } from "./lib.js";
 
 /** @typedef {import("./chats.js").Message} Message */
@@ -23,8 +23,40 @@ export function renderMachineName(name) {
   return h("bdi", { class: "machine" }, name);
 }
 
+/** @param {Message} message */
+function renderSpeed({ tokens, millis }) {
+  if (!tokens || !millis) {
+    return null;
+  }
+  const rate = formatNumber((tokens * 1000) / millis, { maximumSignificantDigits: 2 });
+  return h("p", { class: "speed" }, t("speed", { tokens, rate }));
+}
+
 /** @param {{ message: Message, streaming: boolean }} props */
-export function Ring({ message, streaming }) {
+export function Ring(props) {
+  const { route = [], guests, model } = props.message;
+  const machines = formatMachineCount(new Set(route.map((stage) => stage.machine)).size);
+  const parts = [
+    route.length > 0 && (guests ? t("routeWithGuest", { machines }) : machines),
+    model && h("bdi", { class: "answered-by" }, model),
+  ].filter(Boolean);
+  return parts.length === 0
+    ? null
+    : h(
+        "details",
+        {
+          class: "route",
+          onToggle: (/** @type {any} */ { target }) =>
+            target.open && target.scrollIntoView({ block: "nearest" }),
+        },
+        h("summary", {}, parts[0], parts[1] && [" · ", parts[1]]),
+        h(Stages, props),
+        renderSpeed(props.message),
+      );
+}
+
+/** @param {{ message: Message, streaming: boolean }} props */
+function Stages({ message, streaming }) {
   const route = message.route ?? [];
   if (route.length === 0) {
     return null;
@@ -32,7 +64,7 @@ export function Ring({ message, streaming }) {
   const replacements = new Set(
     (message.lost ?? []).map((failover) => `${failover.heir} ${failover.first}`),
   );
-  const count = formatMachineCount(new Set(route.map((stage) => stage.machine)).size);
+
   return h(
     "div",
     { class: streaming ? "ring live" : "ring" },
@@ -55,7 +87,7 @@ export function Ring({ message, streaming }) {
     h(
       "div",
       {},
-      h("p", { class: "byline" }, t(streaming ? "servedByLive" : "servedBy", { machines: count })),
+
       message.guests !== undefined &&
         h("p", { class: "served-kind" }, t(message.guests ? "servedByGuests" : "servedByMembers")),
       message.ownWeights && h("p", { class: "served-kind" }, t("servedByOwnCopy")),
@@ -81,7 +113,7 @@ export function Ring({ message, streaming }) {
       (message.lost ?? []).map((failover) =>
         h(
           "p",
-          { class: "failover", role: streaming ? "status" : undefined, key: failover.machine },
+          { class: "failover", key: failover.machine },
           t("failover", {
             machine: bidiIsolate(failover.machine),
             replacement: bidiIsolate(failover.heir),

@@ -2,6 +2,7 @@
 
 import { formatNumber, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
+import { loadSetting, saveSetting } from "./settings.js";
 
 const STORAGE_KEY = "sahkar.sampling";
 
@@ -34,7 +35,7 @@ export function defaultSampling(model) {
 /** @returns {Record<string, string>} */
 function load() {
   try {
-    return { ...JSON.parse(localStorage.getItem(STORAGE_KEY) ?? "{}") };
+    return { ...JSON.parse(loadSetting(STORAGE_KEY) || "{}") };
   } catch {
     return {};
   }
@@ -46,11 +47,7 @@ let texts = load();
 /** @param {Record<string, string>} newTexts */
 function save(newTexts) {
   texts = newTexts;
-  try {
-    localStorage.setItem(STORAGE_KEY, JSON.stringify(texts));
-  } catch {
-    // The settings last until the page is closed.
-  }
+  saveSetting(STORAGE_KEY, JSON.stringify(texts));
 }
 
 /**
@@ -111,7 +108,7 @@ export function SamplingSettings({ defaults, reasons }) {
   const count = Object.keys(samplingFields()).length;
   return h(
     "details",
-    { class: "sampling" },
+    { class: count ? "sampling changed" : "sampling" },
     h("summary", {}, count ? t("samplingChanged", { count }) : t("sampling")),
     h("div", { class: "fields" }, shown.map(field)),
     h("button", { type: "button", onClick: () => update({}) }, t("samplingReset")),

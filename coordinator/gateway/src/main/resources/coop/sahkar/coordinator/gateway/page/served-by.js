@@ -4,6 +4,7 @@ import { getApiKey } from "./api.js";
 import { bidiIsolate, formatMachineCount, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
+import { loadSetting, saveSetting } from "./settings.js";
 
 const STORAGE_KEY = "sahkar.served_by";
 
@@ -13,26 +14,9 @@ const ANYONE = "@anyone";
 /** The entries that stand for groups of machines. @type {Record<string, import("./i18n.js").TextKey>} */
 const GROUPS = { [MEMBERS]: "servedByGroupMembers", [ANYONE]: "servedByGroupAnyone" };
 
-/** The setting, while it cannot be stored. @type {string | null} */
-let unsaved = null;
-
 /** Read for every request, so that a restriction set in one tab applies in all. */
 function load() {
-  try {
-    return unsaved ?? localStorage.getItem(STORAGE_KEY) ?? "";
-  } catch {
-    return "";
-  }
-}
-
-/** @param {string} text */
-function save(text) {
-  try {
-    localStorage.setItem(STORAGE_KEY, text);
-    unsaved = null;
-  } catch {
-    unsaved = text;
-  }
+  return loadSetting(STORAGE_KEY);
 }
 
 /**
@@ -133,7 +117,7 @@ export function useServedBy() {
     return () => removeEventListener("storage", refresh);
   }, []);
   const onChange = (/** @type {string} */ text) => {
-    save(text);
+    saveSetting(STORAGE_KEY, text);
     setValue(text);
   };
   return [value, onChange];
@@ -144,7 +128,10 @@ export function ServedBySetting({ value, onChange }) {
   const [open, setOpen] = useState(false);
   return h(
     "details",
-    { class: "served-by", onToggle: (/** @type {any} */ event) => setOpen(event.target.open) },
+    {
+      class: value.trim() ? "served-by changed" : "served-by",
+      onToggle: (/** @type {any} */ event) => setOpen(event.target.open),
+    },
     h("summary", {}, describeServedBy(servedByField(value).served_by) || t("servedBySetting")),
     h("div", { class: "fields" }, open && h(ServedByInput, { value, onChange })),
     h("p", { class: "muted" }, t("servedByHint")),

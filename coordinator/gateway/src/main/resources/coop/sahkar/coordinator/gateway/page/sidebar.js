@@ -2,12 +2,16 @@
 
 import { chats } from "./chats.js";
 import { focusComposer } from "./composer.js";
-import { download } from "./controls.js";
+import { download, SearchField } from "./controls.js";
 import { formatTime, t } from "./i18n.js";
-import { focusOnMount, h, useRef, useState } from "./lib.js";
+import { focusOnMount, h, useEffect, useRef, useState } from "./lib.js";
+import { someInAnyVersion } from "./versions.js";
 
 /** The search box appears when there are more chats than this. */
 const SEARCH_THRESHOLD = 7;
+
+const MENU_ICON = "M4 7h16M4 12h16M4 17h16";
+const CLOSE_ICON = "M6 6l12 12M18 6L6 18";
 
 function exportAll() {
   const file = new Blob([chats.export()], { type: "application/json" });
@@ -18,7 +22,7 @@ function exportAll() {
 function matchesSearch(chat, search) {
   return (
     chat.title.toLowerCase().includes(search) ||
-    chat.messages.some(({ text }) => text.toLowerCase().includes(search))
+    someInAnyVersion(chat.messages, ({ text }) => text.toLowerCase().includes(search))
   );
 }
 
@@ -109,9 +113,10 @@ function ChatRow({ chat, selected, onSelect, onRemove }) {
   );
 }
 
-/** @param {{ selectedId: string, onSelect: (id: string | null) => void }} props */
-export function ChatList({ selectedId, onSelect }) {
+/** @param {{ selectedId: string, hidden: boolean, onSelect: (id: string | null) => void }} props */
+export function ChatList({ selectedId, hidden, onSelect }) {
   const [open, setOpen] = useState(false);
+  useEffect(() => setOpen(false), [hidden]);
   const [status, setStatus] = useState("");
   const [search, setSearch] = useState("");
   const query = search.trim().toLowerCase();
@@ -158,33 +163,28 @@ export function ChatList({ selectedId, onSelect }) {
           ref: toggleButton,
           "aria-expanded": open,
           "aria-controls": "chats",
+          "aria-label": t("menuAndChats"),
           onClick: () => setOpen(!open),
         },
-        `${t("chats")} (${chats.all.length})`,
+        h(
+          "svg",
+          { viewBox: "0 0 24 24", "aria-hidden": "true" },
+          h("path", { d: open ? CLOSE_ICON : MENU_ICON }),
+        ),
       ),
       h(
         "button",
         { type: "button", class: "new", ref: newChatButton, onClick: () => selectChat(null) },
-        `+ ${t("newChat")}`,
+        h("span", { "aria-hidden": "true" }, "+ "),
+        h("span", { class: "label" }, t("newChat")),
       ),
     ),
-    !chats.persistent &&
-      h(
-        "p",
-        { class: "error", role: "status" },
-        t(chats.database ? "storageFull" : "storageUnavailable"),
-      ),
+
     h(
       "div",
       { id: "chats", class: "collapsible" },
       (chats.all.length > SEARCH_THRESHOLD || search) &&
-        h("input", {
-          type: "search",
-          "aria-label": t("searchChats"),
-          placeholder: t("searchChats"),
-          value: search,
-          onInput: (/** @type {any} */ event) => setSearch(event.target.value),
-        }),
+        h(SearchField, { label: t("searchChats"), value: search, onInput: setSearch }),
       h(
         "ul",
         {},

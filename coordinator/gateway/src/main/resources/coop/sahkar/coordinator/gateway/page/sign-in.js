@@ -23,12 +23,6 @@ import {
 
 const LINK_SECRET = /^#([\w-]{22})(?![\w-])/;
 
-/** @param {string} apiKey */
-function signIn(apiKey) {
-  setApiKey(apiKey);
-  dispatchEvent(new Event("sahkar-key-set"));
-}
-
 /** @param {Member} member */
 async function ownKey(member) {
   return (await findDeviceKey(member)) ?? createDeviceKey(member.name);
@@ -88,7 +82,7 @@ export function SignInForm({ about, onClose }) {
   }, []);
   const complete = (/** @type {() => Promise<string>} */ obtainKey) =>
     action.run(async () => {
-      signIn(await obtainKey());
+      setApiKey(await obtainKey());
       onClose();
     });
   const recover = (/** @type {string} */ name) =>
@@ -119,7 +113,7 @@ export function SignInForm({ about, onClose }) {
         h(Copyable, { id: "new-key", label: t("keyShownOnce"), text: recovered.key }),
         h(NewRecoveryCode, { created, onSaved: onClose }),
       ]);
-      signIn(recovered.key);
+      setApiKey(recovered.key);
     });
   const onSubmit = (/** @type {any} */ event) => {
     event.preventDefault();
@@ -203,7 +197,7 @@ export function DeviceLinkPage({ fragment, account, onClose }) {
         await submitAs(member, link, `add-device ${device.code}`);
       }
       await submitAs(member, device, `remove-device ${link.id}`);
-      signIn(await recoverApiKey(member, device));
+      setApiKey(await recoverApiKey(member, device));
       onClose();
       history.replaceState(history.state, "", "./");
       dispatchEvent(new PopStateEvent("popstate"));

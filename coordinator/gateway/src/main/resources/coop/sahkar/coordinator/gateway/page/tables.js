@@ -1,6 +1,6 @@
 // Search and pages for long lists.
 
-import { Table } from "./controls.js";
+import { SearchField, Table } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
@@ -82,13 +82,11 @@ export function LongTable({ name, title, titles, items, row, words, findsPeople 
   const label = t("searchIn", { title });
   return [
     (items.length > PAGE_SIZE || search) &&
-      h("input", {
-        type: "search",
-        "aria-label": label,
-        placeholder: label,
+      h(SearchField, {
+        label,
         value: search,
-        onInput: (/** @type {any} */ event) => {
-          setSearch(event.target.value);
+        onInput: (text) => {
+          setSearch(text);
           setFirst(0);
         },
       }),

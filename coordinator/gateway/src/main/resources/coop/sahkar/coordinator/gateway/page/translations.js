@@ -9,13 +9,20 @@ export const TEXTS = {
   join: ["Lend", "उधार दें"],
   help: ["Help", "मदद"],
   guideUse: ["Use the pool", "पूल का उपयोग"],
+  guideClients: ["Connect an app", "ऐप जोड़ें"],
   guideLend: ["Lend a computer", "कंप्यूटर उधार दें"],
   guideJava: ["Java programs", "Java प्रोग्राम"],
   guidePrivacy: ["Privacy, votes and credits", "निजता, मतदान और क्रेडिट"],
   guideTroubleshooting: ["Troubleshooting", "समस्याओं का हल"],
+  guideIndex: ["All pages", "सभी पन्ने"],
+  contents: ["Contents", "विषय-सूची"],
+  searchHelp: ["Search the help", "मदद में खोजें"],
+  searchResults: ["Search results", "खोज के नतीजे"],
+  searching: ["Searching …", "खोज जारी है …"],
+  nothingInHelp: ["Nothing found. Try other words.", "कुछ नहीं मिला। मदद अंग्रेज़ी में है; दूसरे शब्द आज़माएँ।"],
   guideNotLoaded: [
-    "This page of the manual could not be loaded. Choose a guide above.",
-    "मैनुअल का यह पन्ना नहीं खुल सका। ऊपर से कोई गाइड चुनें।",
+    "This page of the manual could not be loaded. Choose another from the contents.",
+    "मैनुअल का यह पन्ना नहीं खुल सका। विषय-सूची से दूसरा चुनें।",
   ],
   readLendGuide: [
     "Read the guide: pausing, limits, GPUs and credits",
@@ -29,8 +36,8 @@ export const TEXTS = {
   copied: ["Copied", "कॉपी हो गया"],
   cancel: ["Cancel", "रद्द करें"],
   coordinatorOffline: [
-    "The coordinator is not responding. Retrying …",
-    "यह समन्वयक उत्तर नहीं दे रहा। फिर से कोशिश हो रही है …",
+    "The pool is not responding. Retrying …",
+    "पूल उत्तर नहीं दे रहा। फिर से कोशिश हो रही है …",
   ],
   actionUnanswered: [
     "The pool did not answer. What you entered is still here; try again.",
@@ -58,6 +65,8 @@ export const TEXTS = {
   recover: ["Sign in with my signing key", "मेरी हस्ताक्षर कुंजी से साइन इन करें"],
 
   chats: ["Chats", "बातचीतें"],
+  menuAndChats: ["Menu and chats", "मेनू और बातचीतें"],
+  chatSettings: ["Settings", "सेटिंग"],
   newChat: ["New chat", "नई बातचीत"],
   untitled: ["New chat", "नई बातचीत"],
   remove: ["Delete", "हटाएँ"],
@@ -93,6 +102,10 @@ export const TEXTS = {
     "Strangers’ computers may answer you. They can store your text and alter the answer: write as if on a public forum.",
     "उत्तर अजनबियों के कंप्यूटर दे सकते हैं। वे आपका पाठ सहेज सकते हैं और उत्तर बदल सकते हैं: ऐसे लिखें जैसे किसी सार्वजनिक मंच पर।",
   ],
+  publicWarningBrief: [
+    "Strangers may read and alter this chat.",
+    "अजनबी यह बातचीत पढ़ और बदल सकते हैं।",
+  ],
   openPoolIntro: [
     "Language models run here on computers that volunteers lend. A free key lets you use them from any OpenAI-compatible app.",
     "यहाँ भाषा मॉडल स्वयंसेवकों के दिए हुए कंप्यूटरों पर चलते हैं। मुफ़्त कुंजी से आप उन्हें OpenAI-संगत किसी भी ऐप में चला सकते हैं।",
@@ -110,8 +123,8 @@ export const TEXTS = {
     "वहाँ तक का रास्ता एन्क्रिप्टेड नहीं है, इसलिए बीच के नेटवर्क भी पढ़ सकते हैं।",
   ],
   storedLocally: [
-    "Chats are kept in this browser, for this address only. To have them at another coordinator, export them here and import them there.",
-    "बातचीतें इसी ब्राउज़र में, केवल इसी पते के लिए रहती हैं। दूसरे समन्वयक पर ले जाने के लिए यहाँ निर्यात और वहाँ आयात करें।",
+    "Chats are kept only in this browser. Export them to keep a copy.",
+    "बातचीतें केवल इसी ब्राउज़र में रहती हैं। प्रति रखने के लिए उन्हें निर्यात करें।",
   ],
   starters: ["Prompts to try", "आज़माने के लिए सवाल"],
   starterExplain: [
@@ -156,16 +169,13 @@ export const TEXTS = {
   sampling_seed_hint: ["Makes sampling repeatable.", "सैंपलिंग को दोहराने योग्य बनाता है।"],
   servedBySetting: ["Choose whose machines serve you", "चुनें कि किसकी मशीनें उत्तर दें"],
   servedByLegend: ["Machines that may serve", "कौन-सी मशीनें उत्तर दे सकती हैं"],
-  servedByGroupMembers: ["Members’ machines (@members)", "सदस्यों की मशीनें (@members)"],
-  servedByGroupAnyone: [
-    "Any machine, including guests’ (@anyone)",
-    "कोई भी मशीन, अतिथियों की भी (@anyone)",
-  ],
+  servedByGroupMembers: ["Members’ machines", "सदस्यों की मशीनें"],
+  servedByGroupAnyone: ["Any machine, including guests’", "कोई भी मशीन, अतिथियों की भी"],
   servedByAllMembers: ["members", "सदस्य"],
   needsAnyone: ["needs guests’ machines", "अतिथियों की मशीनें चाहिए"],
   needsAnyoneHint: [
-    "Members’ machines alone cannot run this model. Choose another, or allow @anyone under “Choose whose machines serve you”.",
-    "केवल सदस्यों की मशीनें यह मॉडल नहीं चला सकतीं। दूसरा मॉडल चुनें, या मशीनों के चुनाव में @anyone की अनुमति दें।",
+    "Members’ machines alone cannot run this model. Choose another, or allow any machine:",
+    "केवल सदस्यों की मशीनें यह मॉडल नहीं चला सकतीं। दूसरा मॉडल चुनें, या किसी भी मशीन की अनुमति दें:",
   ],
   servedByAccounts: ["Only machines of these accounts", "केवल इन खातों की मशीनें"],
   servedByAny: ["names with commas", "नाम, अल्पविराम से अलग"],
@@ -176,8 +186,8 @@ export const TEXTS = {
   ],
 
   servedByHint: [
-    "This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read, store and alter the text, and the coordinator still sees it.",
-    "यह इस ब्राउज़र की सभी बातचीतों पर लागू होता है, और ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक पाठ को पढ़, सहेज और बदल सकते हैं, और समन्वयक भी उसे देखता है।",
+    "This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read, store and alter the text, and the pool’s server still sees it.",
+    "यह इस ब्राउज़र की सभी बातचीतों पर लागू होता है, और ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक पाठ को पढ़, सहेज और बदल सकते हैं, और सर्वर भी उसे देखता है।",
   ],
 
   model: ["Model", "मॉडल"],
@@ -218,7 +228,22 @@ export const TEXTS = {
   modelSaid: ["The model said:", "मॉडल ने कहा:"],
   regenerate: ["Answer again", "फिर से उत्तर दें"],
   edit: ["Edit", "बदलें"],
-  editNote: ["What follows is replaced.", "इसके बाद का सब बदल जाएगा।"],
+  editNote: ["The earlier version is kept.", "पिछला संस्करण बना रहेगा।"],
+  previousVersion: ["Previous version", "पिछला संस्करण"],
+  nextVersion: ["Next version", "अगला संस्करण"],
+  limitReached: [
+    "You have reached a limit. Try again later.",
+    "आप एक सीमा तक पहुँच गए हैं। बाद में फिर कोशिश करें।",
+  ],
+  limitReachedUntil: [
+    "You have reached a limit. Try again at {when}.",
+    "आप एक सीमा तक पहुँच गए हैं। {when} पर फिर कोशिश करें।",
+  ],
+  keyRaisesLimit: [
+    "An account has limits of its own, and keeps this chat.",
+    "खाते की अपनी सीमाएँ होती हैं, और यह बातचीत उसमें बनी रहेगी।",
+  ],
+  details: ["Details", "विवरण"],
   earlier: ["Earlier messages", "पहले के संदेश"],
   showAll: ["Show all", "पूरा दिखाएँ"],
   showLess: ["Show less", "कम दिखाएँ"],
@@ -245,12 +270,11 @@ export const TEXTS = {
     "उत्तर के बीच में संपर्क टूट गया।",
   ],
   connectionFailed: [
-    "The coordinator could not be reached. Try again in a moment.",
-    "समन्वयक से संपर्क नहीं हो पाया। थोड़ी देर में फिर कोशिश करें।",
+    "The pool could not be reached. Try again in a moment.",
+    "पूल से संपर्क नहीं हो पाया। थोड़ी देर में फिर कोशिश करें।",
   ],
   speed: ["{tokens} tokens, {rate} a second", "{tokens} टोकन, {rate} प्रति सेकंड"],
-  servedBy: ["Answered by {machines}", "उत्तर देने वाली: {machines}"],
-  servedByLive: ["{machines} answering", "उत्तर जारी: {machines}"],
+  routeWithGuest: ["{machines} · a guest took part", "{machines} · अतिथि शामिल"],
   servedByMembers: ["Only members’ machines", "केवल सदस्यों की मशीनें"],
   servedByGuests: ["A guest’s machine took part", "किसी अतिथि की मशीन शामिल थी"],
   report: ["Report", "शिकायत करें"],
@@ -332,16 +356,16 @@ export const TEXTS = {
     "यह घरेलू पूल तब तक उत्तर देता है, जब तक “sahkar home” चलाने वाला PC चालू है।",
   ],
   oneCoordinator: [
-    "One coordinator keeps the records. While it is down, no new requests can start.",
-    "एक समन्वयक सारा हिसाब रखता है। उसके न रहने पर कुछ नया शुरू नहीं हो सकता।",
+    "One server keeps the records. While it is down, no new requests can start.",
+    "एक सर्वर सारा हिसाब रखता है। उसके न रहने पर कुछ नया शुरू नहीं हो सकता।",
   ],
   coordinators: [
-    "{count} coordinators keep the records together; at least {quorum} of them must be running.",
-    "{count} समन्वयक मिलकर हिसाब रखते हैं; इनमें से कम से कम {quorum} का चलते रहना ज़रूरी है।",
+    "{count} servers keep the records together; at least {quorum} of them must be running.",
+    "{count} सर्वर मिलकर हिसाब रखते हैं; इनमें से कम से कम {quorum} का चलते रहना ज़रूरी है।",
   ],
   leaderless: [
-    "The coordinators are electing a leader. Answers continue in the meantime.",
-    "समन्वयक अभी अपना अगुआ चुन रहे हैं। तब तक उत्तर चलते रहते हैं।",
+    "The servers are electing a leader. Answers continue in the meantime.",
+    "सर्वर अभी अपना अगुआ चुन रहे हैं। तब तक उत्तर चलते रहते हैं।",
   ],
   models: ["Models", "मॉडल"],
   noModels: ["No model is published yet.", "अभी कोई मॉडल प्रकाशित नहीं है।"],
@@ -539,8 +563,8 @@ export const TEXTS = {
   linkKind_hole_punch: ["hole punching", "होल पंचिंग"],
   linkKind_port_mapping: ["port mapping", "पोर्ट मैपिंग"],
   relayedExplanation: [
-    "A relayed machine is behind NAT or a firewall. Other machines reach it through a coordinator, which adds latency, until they find a direct link.",
-    "रिले से जुड़ी मशीन NAT या फ़ायरवॉल के पीछे है। सीधा कनेक्शन मिलने तक बाकी मशीनें उस तक समन्वयक से होकर पहुँचती हैं, जिससे थोड़ी देर लगती है।",
+    "A relayed machine is behind NAT or a firewall. Other machines reach it through the pool’s server, which adds latency, until they find a direct link.",
+    "रिले से जुड़ी मशीन NAT या फ़ायरवॉल के पीछे है। सीधा कनेक्शन मिलने तक बाकी मशीनें उस तक सर्वर से होकर पहुँचती हैं, जिससे थोड़ी देर लगती है।",
   ],
   load: ["Load", "भार"],
   since: ["Since", "कब से"],
@@ -674,8 +698,8 @@ export const TEXTS = {
   ],
   yourSystem: ["Your system", "आपका सिस्टम"],
   stepRunHere: [
-    "This coordinator serves only the computer that it runs on. In a terminal there, type:",
-    "यह समन्वयक केवल उसी कंप्यूटर की सेवा करता है जिस पर वह चलता है। वहीं के टर्मिनल में टाइप करें:",
+    "This server serves only the computer that it runs on. In a terminal there, type:",
+    "यह सर्वर केवल उसी कंप्यूटर की सेवा करता है जिस पर वह चलता है। वहीं के टर्मिनल में टाइप करें:",
   ],
   unencryptedPool: [
     "This pool does not encrypt what its machines say to each other. Lend a computer only in a network that you trust.",
@@ -769,6 +793,10 @@ export const TEXTS = {
   ],
   deleteMyAccount: ["Delete my account", "मेरा खाता मिटाएँ"],
   deleteAccountWarning: ["This cannot be undone.", "इसे पलटा नहीं जा सकता।"],
+  deleteAccountChats: [
+    "Your chats in this browser are deleted too; export them first to keep them.",
+    "इस ब्राउज़र की आपकी बातचीतें भी मिट जाएँगी; रखनी हों तो पहले निर्यात करें।",
+  ],
   noUsage: ["Nothing was used today.", "आज कोई उपयोग नहीं हुआ।"],
   apiKeys: ["API keys", "API कुंजियाँ"],
   created: ["Created", "कब बनी"],
@@ -1037,7 +1065,7 @@ export const TEXTS = {
   qrCode: ["QR code of the invitation link", "निमंत्रण लिंक का QR कोड"],
   invitation: ["Invitation", "निमंत्रण"],
   createdBy: ["Created by", "किसने बनाया"],
-  createdOnHost: ["the coordinator", "समन्वयक"],
+  createdOnHost: ["the pool’s server", "सर्वर"],
   expires: ["Expires", "कब तक"],
   usesLeft: ["Uses left", "बचे उपयोग"],
   revokeInvitation: ["Revoke the invitation {id}", "निमंत्रण {id} रद्द करें"],
@@ -1045,7 +1073,7 @@ export const TEXTS = {
   invitation_revoked: ["revoked", "रद्द"],
   invitation_used: ["used", "इस्तेमाल हो चुका"],
 
-  together: ["Together", "मिलकर"],
+  together: ["Community", "समुदाय"],
   operate: ["Operate", "संचालन"],
   more: ["More", "और दिखाएँ"],
   confirm: ["Yes, I am sure", "हाँ, पक्का"],
@@ -1065,6 +1093,10 @@ export const TEXTS = {
   signOutWarning: [
     "This browser cannot sign in again by itself. Without a saved API key or another device, you will be locked out.",
     "यह ब्राउज़र अपने आप फिर साइन इन नहीं कर सकता। सहेजी हुई API कुंजी या दूसरे डिवाइस के बिना आप खाते में नहीं लौट पाएँगे।",
+  ],
+  signOutHidesChats: [
+    "Your chats stay in this browser, hidden until you sign in again.",
+    "आपकी बातचीतें इसी ब्राउज़र में रहेंगी, और दोबारा साइन इन करने तक छिपी रहेंगी।",
   ],
   keyToVote: ["To vote, you need your key.", "मत देने के लिए आपकी कुंजी चाहिए।"],
   keyToOperate: ["You need an operator’s key.", "संचालक की कुंजी चाहिए।"],
@@ -1132,8 +1164,8 @@ export const TEXTS = {
     "आपका मतपत्र सार्वजनिक है: अभिलेख पढ़ सकने वाला हर व्यक्ति आपका नाम और मत देखेगा।",
   ],
   ballotHidden: [
-    "Your ballot stays out of the public record, but the people who run coordinators can read it.",
-    "आपका मतपत्र सार्वजनिक अभिलेख में नहीं जाता, पर समन्वयक चलाने वाले उसे पढ़ सकते हैं।",
+    "Your ballot stays out of the public record, but the people who run the pool’s servers can read it.",
+    "आपका मतपत्र सार्वजनिक अभिलेख में नहीं जाता, पर सर्वर चलाने वाले उसे पढ़ सकते हैं।",
   ],
   ballotSigned: ["This browser signs it.", "यह ब्राउज़र उस पर हस्ताक्षर करता है।"],
   ballotUnsigned: [
@@ -1199,8 +1231,8 @@ export const TEXTS = {
 
   record: ["The public record", "सार्वजनिक अभिलेख"],
   recordIntro: [
-    "Proposals, ballots, operators’ actions and ledger postings, as this coordinator reports them. To check the signatures and recount the votes, run:",
-    "प्रस्ताव, मतपत्र, संचालकों की कार्रवाइयाँ और बही की प्रविष्टियाँ, जैसी यह समन्वयक बताता है। हस्ताक्षर जाँचने और मत दोबारा गिनने के लिए यह चलाएँ:",
+    "Proposals, ballots, operators’ actions and ledger postings, as this server reports them. To check the signatures and recount the votes, run:",
+    "प्रस्ताव, मतपत्र, संचालकों की कार्रवाइयाँ और बही की प्रविष्टियाँ, जैसी यह सर्वर बताता है। हस्ताक्षर जाँचने और मत दोबारा गिनने के लिए यह चलाएँ:",
   ],
   recordShow: ["Show the record", "अभिलेख दिखाएँ"],
   recordKind: ["Show", "दिखाएँ"],
@@ -1242,8 +1274,8 @@ export const TEXTS = {
     "अभिलेख शुरू हुआ। सदस्य: {members}। संचालक: {operators}। मॉडल: {models}।",
   ],
   entry_coordinator_key: [
-    "The coordinator key {key_id} may now sign checkpoints.",
-    "समन्वयक की कुंजी {key_id} अब चेकपॉइंट पर हस्ताक्षर कर सकती है।",
+    "The server key {key_id} may now sign checkpoints.",
+    "सर्वर की कुंजी {key_id} अब चेकपॉइंट पर हस्ताक्षर कर सकती है।",
   ],
   entry_posting: [
     "Ledger posting. Earned: {earned}. Spent: {spent}.",
@@ -1367,16 +1399,13 @@ export const TEXTS = {
     "खाता {subject} ({role}) बनाया गया।",
   ],
   action_change_tier: [
-    "The tier of {subject} was changed from {before} to {value}.",
-    "{subject} की श्रेणी {before} से {value} की गई।",
+    "The limits of {subject} were changed from {before} to {value}.",
+    "{subject} की सीमाएँ {before} से {value} की गईं।",
   ],
   action_appoint: ["{subject} became an operator.", "{subject} को संचालक बनाया गया।"],
   action_recall: ["{subject} is no longer an operator.", "{subject} अब संचालक नहीं हैं।"],
-  action_add_coordinator: ["The coordinator {subject} joined.", "समन्वयक {subject} जुड़ा।"],
-  action_remove_coordinator: [
-    "The coordinator {subject} was removed.",
-    "समन्वयक {subject} हटाया गया।",
-  ],
+  action_add_coordinator: ["The server {subject} joined.", "सर्वर {subject} जुड़ा।"],
+  action_remove_coordinator: ["The server {subject} was removed.", "सर्वर {subject} हटाया गया।"],
   action_restore_backup: [
     "The pool was restored from a backup. Entries made after that backup are missing.",
     "पूल बैकअप से बहाल किया गया। उस बैकअप के बाद बनी प्रविष्टियाँ इसमें नहीं हैं।",
@@ -1406,8 +1435,8 @@ export const TEXTS = {
     "{subject} की भूमिका {before} से {value} की गई।",
   ],
   action_raise_level: [
-    "All coordinators were upgraded, and the pool moved to feature level {subject}.",
-    "सभी समन्वयक अपग्रेड हुए, और पूल फ़ीचर स्तर {subject} पर पहुँचा।",
+    "All servers were upgraded, and the pool moved to feature level {subject}.",
+    "सभी सर्वर अपग्रेड हुए, और पूल फ़ीचर स्तर {subject} पर पहुँचा।",
   ],
   action_claim_credits: [
     "{by} claimed the credits that the machine {subject} earned before it had an owner.",
@@ -1573,7 +1602,7 @@ export const TEXTS = {
   peopleOfInvitation: ["Accounts of the invitation {id}.", "निमंत्रण {id} के खाते।"],
   peopleInvitationRevoked: ["The invitation is revoked too.", "निमंत्रण भी रद्द होता है।"],
   peopleShowAll: ["Show everyone", "सबको दिखाएँ"],
-  people_tier: ["Change tier", "श्रेणी बदलें"],
+  people_tier: ["Change limits", "सीमाएँ बदलें"],
   people_suspend: ["Suspend", "निलंबित करें"],
   people_reinstate: ["Reinstate", "बहाल करें"],
   people_admit: ["Admit", "सदस्य बनाएँ"],
@@ -1594,7 +1623,7 @@ export const TEXTS = {
   roleName_member: ["member", "सदस्य"],
   roleName_operator: ["operator", "संचालक"],
   roleName_service: ["service", "सेवा"],
-  tier: ["Tier", "श्रेणी"],
+  tier: ["Limits", "सीमाएँ"],
   suspended: ["suspended", "निलंबित"],
   deleted: ["account deleted", "खाता मिटाया गया"],
 
@@ -1910,8 +1939,8 @@ export const TEXTS = {
   revoked: ["revoked, {when}", "रद्द, {when}"],
   limits: ["Limits and all other rules", "सीमाएँ और बाकी नियम"],
   membersDecide: [
-    "The members decide these rules; propose a change on the Together page.",
-    "इनका फ़ैसला सदस्य करते हैं; बदलाव का प्रस्ताव “मिलकर” पन्ने पर रखें।",
+    "The members decide these rules; propose a change on the Community page.",
+    "इनका फ़ैसला सदस्य करते हैं; बदलाव का प्रस्ताव “समुदाय” पन्ने पर रखें।",
   ],
   lastOperatorKey: [
     "The last operator’s key; create another before you revoke it.",
@@ -1925,8 +1954,8 @@ export const TEXTS = {
   publicReason: ["Reason, for the public record", "कारण, सार्वजनिक अभिलेख के लिए"],
   publicReasonOptional: ["Public reason (optional)", "सार्वजनिक कारण (वैकल्पिक)"],
   membersChooseModels: [
-    "The members choose the models; propose a change on the Together page.",
-    "मॉडल सदस्य चुनते हैं; “मिलकर” पन्ने पर बदलाव का प्रस्ताव रखें।",
+    "The members choose the models; propose a change on the Community page.",
+    "मॉडल सदस्य चुनते हैं; “समुदाय” पन्ने पर बदलाव का प्रस्ताव रखें।",
   ],
 
   publish: ["Publish a model", "मॉडल प्रकाशित करें"],
