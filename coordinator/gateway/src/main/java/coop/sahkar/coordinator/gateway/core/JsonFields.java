@@ -51,7 +51,7 @@ public final class JsonFields {
     }
 
     /** Returns these fields without those of the named ones that are the number 0. */
-    public JsonFields withoutZeros(List<String> names) {
+    public JsonFields omitZeros(List<String> names) {
         List<String> zeros =
                 names.stream()
                         .filter(name ->

@@ -100,9 +100,9 @@ public record OpenAiRequest(
             String requestId,
             long randomSeed,
             boolean willTruncate) {
-        JsonFields set = fields.withoutZeros(UNSET_AT_ZERO);
+        JsonFields set = fields.omitZeros(UNSET_AT_ZERO);
         OpenAiRequest request =
-                read(chat ? set.withoutZeros(MAX_TOKENS) : set, chat, requestId, randomSeed);
+                read(chat ? set.omitZeros(MAX_TOKENS) : set, chat, requestId, randomSeed);
         if (request.prompts().fillInMiddle() == null) {
             (willTruncate ? request.withInput(Truncation.withoutText(request.generate())) : request)
                     .validated();
@@ -275,17 +275,7 @@ public record OpenAiRequest(
         ToolReader.Tools tools = chat ? ToolReader.read(fields) : NO_TOOLS;
         List<Consumer<GenerateRequest.Builder>> prompts = List.of();
         if (chat) {
-            HistoryRepairs repairs = new HistoryRepairs();
-            Chat.Builder chatBuilder =
-                    new ChatReader(repairs).read(fields.get("messages")).toBuilder();
-            if (repairs.anyRepaired()) {
-                adjustedFields.add("messages");
-            }
-            if (ToolReader.hasDroppedTools(fields)) {
-                adjustedFields.add("tools");
-            }
-            TemplateKwargs.apply(fields, chatBuilder);
-            generate.setChat(chatBuilder.addAllTools(tools.toWire()));
+            generate.setChat(readChat(fields, adjustedFields).addAllTools(tools.toWire()));
             generate.setPrediction(prediction(fields.nested("prediction")));
         } else {
             prompts = Prompts.read(fields.get("prompt"));
@@ -328,6 +318,19 @@ public record OpenAiRequest(
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"),
                 ReasoningFields.isHidden(fields));
+    }
+
+    private static Chat.Builder readChat(JsonFields fields, List<String> adjusted) {
+        HistoryRepairs repairs = new HistoryRepairs();
+        Chat.Builder chat = new ChatReader(repairs).read(fields.get("messages")).toBuilder();
+        if (repairs.anyRepaired()) {
+            adjusted.add("messages");
+        }
+        if (ToolReader.hasDroppedTools(fields)) {
+            adjusted.add("tools");
+        }
+        TemplateKwargs.apply(fields, chat);
+        return chat;
     }
 
     /** Returns the number of completions, which is one per prompt if there are several. */
