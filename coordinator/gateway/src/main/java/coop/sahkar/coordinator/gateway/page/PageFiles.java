@@ -125,6 +125,10 @@ public final class PageFiles {
     /** The build copies these from {@code docs}; {@code guides.use.md} is {@code guides/use.md}. */
     private static final Pattern MANUAL_PAGE = Pattern.compile("(guides\\.)?[a-z-]{1,40}\\.md");
 
+    /** Comments on lines of their own with the scripts' types, which browsers do not need. */
+    private static final Pattern JSDOC_LINES =
+            Pattern.compile("(?m)^ *+/\\*\\*(?:[^*]++|\\*(?!/))*+\\*/\\R");
+
     private static final String NPM = "org.webjars.npm";
 
     private static final List<WebJarFile> LIBRARIES =
@@ -166,7 +170,7 @@ public final class PageFiles {
         Map<String, byte[]> all = new LinkedHashMap<>();
         Stream.of(APP_FILES, LAZY_FILES)
                 .flatMap(Stream::of)
-                .forEach(name -> all.put(name, bytes(name)));
+                .forEach(name -> all.put(name, script(name)));
         String style = PoolStyle.colours() + new String(bytes(STYLE), StandardCharsets.UTF_8);
         all.put(STYLE, style.getBytes(StandardCharsets.UTF_8));
         LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
@@ -231,6 +235,11 @@ public final class PageFiles {
                     default -> "text/html; charset=utf-8";
                 };
         return new PageFile(type, HttpData.wrap(plain), HttpData.wrap(gzipped(plain)));
+    }
+
+    private static byte[] script(String name) {
+        String source = new String(bytes(name), StandardCharsets.UTF_8);
+        return JSDOC_LINES.matcher(source).replaceAll("").getBytes(StandardCharsets.UTF_8);
     }
 
     private static byte[] bytes(WebJarFile library) {
