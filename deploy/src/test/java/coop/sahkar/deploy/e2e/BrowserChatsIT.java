@@ -252,6 +252,7 @@ class BrowserChatsIT extends InBrowser {
                         {"title": "old", "changed": 1e300, "messages": [null, {"text": 7}]}]}
                     """);
             page.getByText("Chats added: 1.").waitFor();
+            page.locator(".sidebar-toggle").click();
             gita.ask("new?"); // saves the imported chats as well
             gita.awaitReply();
             page.reload();

@@ -416,7 +416,7 @@ class VisitorsChatIT extends AtAFollower {
             if (path.equals("/pool")) {
                 visitor.page().getByText("keep the records").waitFor();
             }
-            assertThat(visitor.page().locator("#app").textContent())
+            assertThat(visitor.page().locator("#app").innerText())
                     .as(path)
                     .doesNotContainPattern("Together|[cC]oordinator|\\b[tT]ier");
         }

@@ -245,6 +245,5 @@ export async function requestCompletion(id, model, sampling, index) {
       const messages = revertFailedVersion(latest.messages, chat.messages[index].version ?? 0);
       chats.put({ ...latest, messages });
     }
-    chats.save();
   }
 }

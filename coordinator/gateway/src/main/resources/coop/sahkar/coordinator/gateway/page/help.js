@@ -132,7 +132,7 @@ export function HelpPage({ visit }) {
         value: query,
         onInput: (text) => setSearch({ visit, text }),
       }),
-      h(Contents, { key: visit, outline }),
+      !searching && h(Contents, { key: visit, outline }),
     ),
     h(
       "div",

@@ -14,6 +14,9 @@ import {
 
 const MAX_HIGHLIGHT_CHARS = 20_000;
 
+/** This many characters of a line show which kind of block it starts. */
+const MAX_MARKER_CHARS = 80;
+
 class IncrementalRenderer {
   /** @param {HTMLElement} container */
   constructor(container) {
@@ -92,7 +95,7 @@ class IncrementalRenderer {
   countComplete(tokens) {
     let [count, offset] = [0, this.renderedChars];
     for (const [index, { type, raw }] of tokens.entries()) {
-      if (type !== "space" && this.text.includes("\n", offset)) {
+      if (type !== "space" && (raw.length > MAX_MARKER_CHARS || this.text.includes("\n", offset))) {
         count = index;
       }
       if (!this.text.startsWith(raw, offset)) {

@@ -2069,8 +2069,8 @@ export const TEXTS = {
   rule_tiers_context_tokens: ["context length in tokens", "एक बातचीत के टोकन"],
   rule_pool_max_session_positions: ["Maximum context length, in tokens", "सबसे लंबी बातचीत, टोकन में"],
   rule_pool_max_concurrent_generations: [
-    "Maximum concurrent requests per coordinator",
-    "हर समन्वयक पर एक साथ उत्तर",
+    "Maximum concurrent requests per server",
+    "हर सर्वर पर एक साथ उत्तर",
   ],
   rule_pool_default_answer_tokens: [
     "Default output limit, in tokens",
@@ -2096,8 +2096,8 @@ export const TEXTS = {
     "पहुँच से बाहर की मशीन के लिए अधिकतम रफ़्तार",
   ],
   rule_pool_max_waiting_generations: [
-    "Maximum queued requests per coordinator",
-    "हर समन्वयक पर प्रतीक्षा में अनुरोध",
+    "Maximum queued requests per server",
+    "हर सर्वर पर प्रतीक्षा में अनुरोध",
   ],
   rule_pool_max_wait_millis: ["Queue timeout", "सबसे लंबी प्रतीक्षा"],
   rule_pool_resting_session_millis: [
