@@ -27,9 +27,15 @@ public enum Capability {
     /** Its heads can load a projector. */
     IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy),
     /** Its tails sample with Gumbel noise if the ticket says so. */
-    GUMBEL_SAMPLING("Gumbel sampling", "upgrade it"),
+    GUMBEL_SAMPLING("Gumbel sampling", "upgrade it", request -> request.getSampling().getMargins()),
     /** Its heads translate the drafts of a model with another vocabulary. */
-    DRAFT_TRANSLATION("draft models of other families", "upgrade it");
+    DRAFT_TRANSLATION("draft models of other families", "upgrade it"),
+
+    /** Its stages report the {@link Margins} of forced tokens. */
+    MARGINS(
+            "replays of guests' responses",
+            "upgrade it",
+            request -> request.getSampling().getMargins());
 
     private final String description;
     private final String remedy;

@@ -3,6 +3,7 @@ package coop.sahkar.worker.head;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.proto.OutputParser.Phase;
+import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.List;
 
@@ -15,7 +16,9 @@ import java.util.List;
  */
 record StopTokens(Vocabulary vocabulary, int firstPosition, List<Integer> requested) {
     static StopTokens of(GenerationStart start, Vocabulary vocabulary) {
-        int forced = start.sampling().forced().tokens().size();
+        // A replay must end as the response did.
+        Sampling.Forced given = start.sampling().forced();
+        int forced = given.margins() ? 0 : given.tokens().size();
         return new StopTokens(
                 vocabulary, start.prompt().length + forced, start.sampling().stop().tokens());
     }

@@ -165,6 +165,7 @@ final class GenerationEventStream implements GenerationSink {
                     coop.sahkar.proto.v1.TokenChance.newBuilder()
                             .setToken(entry.token())
                             .setLogProbability(entry.logprob())
+                            .setMargin(entry.margin())
                             .setPiece(ByteString.copyFrom(pieces.apply(entry.token()))));
         }
         logprobs = entries.isEmpty() ? null : builder;

@@ -3,6 +3,7 @@ package coop.sahkar.worker.ring;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Margins;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -403,13 +404,15 @@ public final class RingMessageDecoder {
         List<TokenLogprob> logprobs = new ArrayList<>(token.getChancesCount());
         for (var logprob : token.getChancesList()) {
             if (!(logprob.getLogProbability() <= 0)
-                    || Float.isInfinite(logprob.getLogProbability())) {
+                    || Float.isInfinite(logprob.getLogProbability())
+                    || !(logprob.getMargin() >= 0 && logprob.getMargin() <= Margins.MAX)) {
                 throw new LinkViolation("Worker %s sent an invalid logprob.".formatted(sender));
             }
             logprobs.add(
                     new TokenLogprob(
                             token(logprob.getToken(), session, sender),
-                            logprob.getLogProbability()));
+                            logprob.getLogProbability(),
+                            logprob.getMargin()));
         }
         return logprobs;
     }

@@ -253,6 +253,7 @@ public final class RingMessageEncoder {
         return TokenChance.newBuilder()
                 .setToken(logprob.token())
                 .setLogProbability(logprob.logprob())
+                .setMargin(logprob.margin())
                 .build();
     }
 

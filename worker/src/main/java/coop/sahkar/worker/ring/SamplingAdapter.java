@@ -38,7 +38,9 @@ public final class SamplingAdapter {
                 .embedding(wire.getEmbedding())
                 .forced(
                         new Sampling.Forced(
-                                wire.getForcedFrom(), List.copyOf(wire.getForcedList())))
+                                wire.getForcedFrom(),
+                                List.copyOf(wire.getForcedList()),
+                                wire.getMargins()))
                 .stop(new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()))
                 .reasoningLimit(
                         wire.hasReasoningLimit() ? fromWire(wire.getReasoningLimit()) : null)
@@ -91,6 +93,7 @@ public final class SamplingAdapter {
                 .setEmbedding(sampling.embedding())
                 .addAllForced(sampling.forced().tokens())
                 .setForcedFrom(sampling.forced().from())
+                .setMargins(sampling.forced().margins())
                 .addAllStopTokens(sampling.stop().tokens())
                 .setMinTokens(sampling.stop().minTokens())
                 .build();

@@ -58,9 +58,10 @@ public record Sampling(
      * Tokens that are emitted regardless of their probability.
      *
      * @param from the position of the first forced token
+     * @param margins whether each one's logprob comes with its {@link TokenMargin}
      */
-    public record Forced(int from, List<Integer> tokens) {
-        static final Forced NONE = new Forced(0, List.of());
+    public record Forced(int from, List<Integer> tokens, boolean margins) {
+        static final Forced NONE = new Forced(0, List.of(), false);
 
         /** Returns the forced token at a position; empty if the position is sampled freely. */
         public OptionalInt tokenAt(int position) {
@@ -143,7 +144,7 @@ public record Sampling(
     public Sampling startingAt(int position) {
         return toBuilder()
                 .grammarFrom(position)
-                .forced(new Forced(position, forced.tokens()))
+                .forced(new Forced(position, forced.tokens(), forced.margins()))
                 .build();
     }
 

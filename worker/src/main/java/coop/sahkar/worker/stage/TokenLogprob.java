@@ -10,10 +10,15 @@ import java.util.List;
  *
  * @param token the token ID
  * @param logprob the natural logarithm of the probability; finite and at most 0
+ * @param margin a forced token's {@link TokenMargin}, if that was requested; otherwise 0
  */
-public record TokenLogprob(int token, float logprob) {
+public record TokenLogprob(int token, float logprob, float margin) {
     /** Replaces negative infinity, which JSON cannot represent. */
     static final float MIN_LOGPROB = -9_999;
+
+    public TokenLogprob(int token, float logprob) {
+        this(token, logprob, 0);
+    }
 
     /**
      * Computes the logprobs at one position as the log-softmax of its logits.

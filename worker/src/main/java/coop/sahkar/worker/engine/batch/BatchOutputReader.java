@@ -119,7 +119,7 @@ public final class BatchOutputReader {
                 session.epoch(),
                 position,
                 token,
-                session.logprobs(row, token),
+                session.logprobs(row, position, token),
                 session.wantsEmbedding() ? embedding(row) : List.of(),
                 computedMicros,
                 draft,

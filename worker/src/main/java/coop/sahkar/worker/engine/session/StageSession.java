@@ -748,8 +748,8 @@ public final class StageSession {
     }
 
     /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
-    public List<TokenLogprob> logprobs(int row, int sampled) {
-        return tokens.logprobs(row, sampled, sampling());
+    public List<TokenLogprob> logprobs(int row, int position, int sampled) {
+        return tokens.logprobs(row, position, sampled, sampling());
     }
 
     /** Tail only. */

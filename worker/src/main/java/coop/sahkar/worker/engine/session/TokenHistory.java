@@ -5,9 +5,11 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.TokenLogprob;
+import coop.sahkar.worker.stage.TokenMargin;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalInt;
@@ -57,17 +59,19 @@ final class TokenHistory {
             requireUsableLogits(row);
             return forced.getAsInt();
         }
-        TokenSampler current = sampler;
-        if (current == null) {
-            current = stage.newSampler(sampling);
-            sampler = current;
-        }
         try {
-            return current.sample(stage.logits(row), position, tokens);
+            return sampler(sampling).sample(stage.logits(row), position, tokens);
         } catch (IllegalStateException e) {
             requireUsableLogits(row); // only after a failure: the sampler scans them anyway
             throw e;
         }
+    }
+
+    private TokenSampler sampler(Sampling sampling) {
+        if (sampler == null) {
+            sampler = stage.newSampler(sampling);
+        }
+        return sampler;
     }
 
     /** Negative infinity is a valid logit, as long as some token has a finite one. */
@@ -86,14 +90,20 @@ final class TokenHistory {
     }
 
     /** Returns the logprobs of the sampled token and its top alternatives, if requested. */
-    List<TokenLogprob> logprobs(int row, int sampled, Sampling sampling) {
-        return sampling.logprobs() == 0
-                ? List.of()
-                : TokenLogprob.of(
-                        stage.logits(row),
-                        stage.shape().vocabularySize(),
-                        sampled,
-                        sampling.logprobs() - 1);
+    List<TokenLogprob> logprobs(int row, int position, int sampled, Sampling sampling) {
+        if (sampling.logprobs() == 0) {
+            return List.of();
+        }
+        int vocabularySize = stage.shape().vocabularySize();
+        MemorySegment logits = stage.logits(row).asSlice(0, (long) vocabularySize * Float.BYTES);
+        List<TokenLogprob> logprobs =
+                new ArrayList<>(
+                        TokenLogprob.of(logits, vocabularySize, sampled, sampling.logprobs() - 1));
+        if (sampling.forced().margins() && sampling.forced().tokenAt(position).isPresent()) {
+            float margin = TokenMargin.of(sampler(sampling), logits, position, tokens, sampled);
+            logprobs.set(0, new TokenLogprob(sampled, logprobs.getFirst().logprob(), margin));
+        }
+        return logprobs;
     }
 
     /** Closes the sampler; the next sample creates a new one, possibly with other parameters. */
