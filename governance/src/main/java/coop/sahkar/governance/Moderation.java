@@ -67,10 +67,10 @@ public record Moderation(
     }
 
     /**
-     * A user's report of a response. It holds none of the text.
+     * A user's report of a response, or the finding of its replay. It holds none of the text.
      *
      * @param id a keyed hash of the reporter and the response's id
-     * @param reporter a keyed hash of the reporter
+     * @param reporter a keyed hash of the response's caller
      * @param donors the owners of the workers that took part: account ids, {@code worker/ID}, or a
      *     {@link DeletedDonor#text}
      * @param atMillis Unix time
@@ -84,7 +84,18 @@ public record Moderation(
         public enum Category {
             WRONG,
             HARMFUL,
-            SPAM
+            SPAM,
+            /** Its replay differed by more than rounding explains, but not grossly. */
+            DISPUTED,
+            /** Its replay differed grossly, for which the donors are not the only explanation. */
+            FAILED,
+            /** Its replay differed grossly, and only its one donor can have caused that. */
+            FAILED_ALONE;
+
+            /** True if a replay has found this, and no user. */
+            public boolean isFinding() {
+                return this == DISPUTED || this == FAILED || this == FAILED_ALONE;
+            }
         }
 
         public Report {

@@ -56,6 +56,8 @@ public record Caller(
      */
     static final String HOST_OPERATOR = Actor.HOST;
 
+    private static final String REPLAYER = "replays-of-the-pool";
+
     /** Creates a caller without a stored API key. */
     public Caller(String account, String name, boolean authenticated, Role role, Tier tier) {
         this(
@@ -172,6 +174,15 @@ public record Caller(
                 true,
                 Role.OPERATOR,
                 Tier.unlimited(AccessPolicy.MEMBER));
+    }
+
+    /** The caller of replays, which the commons pays for. */
+    public static Caller replayer() {
+        return new Caller(
+                        REPLAYER, REPLAYER, true, Role.SERVICE, Tier.unlimited(AccessPolicy.MEMBER))
+                .withServedBy(List.of(ServedBy.MEMBERS))
+                .withCache(new CacheOptions("", false))
+                .withFlex(true);
     }
 
     /**

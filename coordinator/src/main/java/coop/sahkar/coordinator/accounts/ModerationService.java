@@ -43,6 +43,16 @@ public final class ModerationService extends AdminServiceBase {
     public record DonorReports(String donor, List<Report> reports) {
         /** One person's many reports count once here. */
         public long reporters() {
+            return ofUsers().stream().map(Report::reporter).distinct().count();
+        }
+
+        /** The reports that are no findings of replays. */
+        public List<Report> ofUsers() {
+            return reports.stream().filter(report -> !report.category().isFinding()).toList();
+        }
+
+        /** The callers with a report, or with a finding of a replay. */
+        long callers() {
             return reports.stream().map(Report::reporter).distinct().count();
         }
     }
@@ -115,17 +125,27 @@ public final class ModerationService extends AdminServiceBase {
         Report.Category known =
                 Enums.getIfPresent(Report.Category.class, category.strip().toUpperCase(Locale.ROOT))
                         .toJavaUtil()
+                        .filter(found -> !found.isFinding())
                         .orElseThrow(() ->
                                 new RefusedException(
                                         Reason.INVALID,
                                         "A report's category is wrong, harmful or spam."));
         reports.acquire(caller.account());
+        store(hash("report " + caller.account() + " " + responseId), caller, known, donors);
+    }
+
+    /** Stores the finding of a replay of one of this caller's responses. */
+    public void reportReplay(Caller caller, Report.Category finding, List<String> donors) {
+        store(randomId(), caller, finding, donors);
+    }
+
+    private void store(String id, Caller caller, Report.Category category, List<String> donors) {
         propose(
                 new Command.ReportResponse(
                         new Report(
-                                hash("report " + caller.account() + " " + responseId),
+                                id,
                                 hash("reporter " + caller.account()),
-                                known,
+                                category,
                                 donors.stream()
                                         .distinct()
                                         .limit(ModerationRules.MAX_DONORS_PER_REPORT)
@@ -137,7 +157,7 @@ public final class ModerationService extends AdminServiceBase {
         return AddressBlocks.hash(log.state(), text).substring(0, HASH_DIGITS);
     }
 
-    /** Groups the current reports by donor, those with the most reporters first. */
+    /** Groups the current reports by donor, those that concern the most callers first. */
     public List<DonorReports> reportsByDonor(PoolState state) {
         SortedMap<String, List<Report>> byDonor = new TreeMap<>();
         for (Report report : state.accounts().moderation().reports()) {
@@ -149,7 +169,7 @@ public final class ModerationService extends AdminServiceBase {
         }
         return byDonor.entrySet().stream()
                 .map(donor -> new DonorReports(donor.getKey(), donor.getValue()))
-                .sorted(Comparator.comparingLong(DonorReports::reporters).reversed())
+                .sorted(Comparator.comparingLong(DonorReports::callers).reversed())
                 .toList();
     }
 

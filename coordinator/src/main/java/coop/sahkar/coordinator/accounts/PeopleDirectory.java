@@ -47,7 +47,7 @@ public final class PeopleDirectory {
                 .filter(node -> node.role() == coop.sahkar.proto.tls.Role.WORKER)
                 .forEach(node -> machines.put(node.owner(), node.id()));
         state.accounts().moderation().reports().stream()
-                .filter(report -> !report.isExpired(nowMillis))
+                .filter(report -> !report.isExpired(nowMillis) && !report.category().isFinding())
                 .forEach(report -> reports.addAll(report.donors()));
     }
 

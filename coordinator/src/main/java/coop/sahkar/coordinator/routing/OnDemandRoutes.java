@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.ScanCache;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.ModelState;
@@ -190,6 +191,11 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
                         "",
                         RETRY_MILLIS),
                 RouteOutlook.LOADING);
+    }
+
+    @Override
+    public boolean supports(String workerId, Capability capability) {
+        return selector.supports(workerId, capability);
     }
 
     @Override

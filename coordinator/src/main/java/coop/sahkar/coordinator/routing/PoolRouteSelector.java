@@ -22,10 +22,12 @@ import coop.sahkar.proto.Ticket;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -117,15 +119,37 @@ public final class PoolRouteSelector implements RouteSelector {
 
     private RouteResult select(
             AllowedWorkers allowed, RouteQuery request, SortedMap<String, WorkerPresence> holders) {
+        Map<String, Boolean> gumbelByTail = new TreeMap<>();
+        RouteRequirements.tails(allowed.model(), holders)
+                .forEach(tail ->
+                        gumbelByTail.put(
+                                tail.workerId(), tail.traits().has(Capability.GUMBEL_SAMPLING)));
+        // A new generation uses Gumbel noise if every member's tail can; a paused one keeps its
+        // rule.
+        if (!request.isPaused()
+                && DraftChoice.isSupported(allowed.state())
+                && liveness.standings(allowed.state()).preferMembers(gumbelByTail.keySet()).stream()
+                        .allMatch(gumbelByTail::get)) {
+            Set<Capability> required =
+                    Sets.union(request.needs(), Set.of(Capability.GUMBEL_SAMPLING));
+            RouteResult result = select(allowed, request, holders, required);
+            // A guest's older tail, whose responses cannot be replayed, is the last resort.
+            if (result instanceof RouteResult.Found || !gumbelByTail.containsValue(false)) {
+                return result;
+            }
+        }
+        return select(allowed, request, holders, request.needs());
+    }
+
+    private RouteResult select(
+            AllowedWorkers allowed,
+            RouteQuery request,
+            SortedMap<String, WorkerPresence> holders,
+            Set<Capability> required) {
         ModelRecord model = allowed.model();
         int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
-                new RouteRequirements(
-                        allowed,
-                        holders,
-                        required(request, allowed, holders),
-                        request.kv(),
-                        request.engines());
+                new RouteRequirements(allowed, holders, required, request.kv(), request.engines());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -259,6 +283,11 @@ public final class PoolRouteSelector implements RouteSelector {
     }
 
     @Override
+    public boolean supports(String workerId, Capability capability) {
+        return liveness.of(workerId).traits().has(capability);
+    }
+
+    @Override
     public boolean isGone(String workerId) {
         return !pool.state().workers().containsKey(workerId)
                 || liveness.of(workerId).state() == State.GONE;
@@ -319,19 +348,6 @@ public final class PoolRouteSelector implements RouteSelector {
                 "messages",
                 "%s does not read images; use a model with \"vision\" in GET /v1/models, or publish this one with --mmproj."
                         .formatted(model.manifest().name()));
-    }
-
-    /** A new generation uses Gumbel noise if every tail can. A paused one keeps its rule. */
-    private static Set<Capability> required(
-            RouteQuery request, AllowedWorkers allowed, SortedMap<String, WorkerPresence> holders) {
-        boolean gumbel =
-                !request.isPaused()
-                        && DraftChoice.isSupported(allowed.state())
-                        && RouteRequirements.tails(allowed.model(), holders)
-                                .allMatch(tail -> tail.traits().has(Capability.GUMBEL_SAMPLING));
-        return gumbel
-                ? Sets.union(request.needs(), Set.of(Capability.GUMBEL_SAMPLING))
-                : request.needs();
     }
 
     private static Problem full(ModelRecord model) {

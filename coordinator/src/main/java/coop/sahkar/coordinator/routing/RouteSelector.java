@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Ticket;
 
 /** Selects routes and signs tickets for them. Thread-safe; never blocks. */
@@ -12,4 +13,7 @@ public interface RouteSelector {
 
     /** True if a worker left the pool or its lease expired. */
     boolean isGone(String workerId);
+
+    /** True if a worker has announced a capability. */
+    boolean supports(String workerId, Capability capability);
 }

@@ -38,6 +38,11 @@ public record Cluster(
         return level >= FeatureLevel.ACCOUNT_SAFETY;
     }
 
+    /** See {@link FeatureLevel#REPLAYS}. */
+    public boolean replaysResponses() {
+        return level >= FeatureLevel.REPLAYS;
+    }
+
     /** Returns the announced gateway addresses, in order of coordinator id. */
     public List<String> gateways() {
         return coordinators.values().stream()

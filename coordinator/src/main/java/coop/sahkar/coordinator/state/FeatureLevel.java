@@ -120,6 +120,11 @@ public final class FeatureLevel {
     public static final int ACCOUNT_SAFETY = 29;
 
     /**
+     * Adds the findings of replays and the suspensions that follow, and pays no suspended account.
+     */
+    public static final int REPLAYS = 30;
+
+    /**
      * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
      * coordinator only takes part in Raft and in changes of membership. Only the replicated state
      * and the readers of stored data tell the levels up to this one apart.
@@ -127,7 +132,7 @@ public final class FeatureLevel {
     public static final int BASELINE = DONORS;
 
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = ACCOUNT_SAFETY;
+    public static final int SUPPORTED = REPLAYS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

@@ -155,7 +155,7 @@ public record PoolState(
         return ownerOf(workerId).map(Account::name);
     }
 
-    private Optional<Account> ownerOf(String workerId) {
+    public Optional<Account> ownerOf(String workerId) {
         return Optional.ofNullable(members.nodes().get(NodeRecord.key(Role.WORKER, workerId)))
                 .map(node -> accounts.accounts().get(node.owner()));
     }

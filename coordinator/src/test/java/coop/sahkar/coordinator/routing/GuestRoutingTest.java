@@ -5,8 +5,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.PoolWithGuests;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.replay.ReplaySchedule;
+import coop.sahkar.coordinator.replay.ReplayVerdict;
+import coop.sahkar.coordinator.replay.SuspectRouter;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.Moderation.Report.Category;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -14,6 +22,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.function.Function;
@@ -186,6 +195,43 @@ class GuestRoutingTest {
         assertThat(listed.apply(DEFAULT)).containsExactly("m1");
         assertThat(listed.apply(MEMBERS)).containsExactly("m1");
         assertThat(workers(select(DEFAULT))).containsExactly("m1");
+    }
+
+    @Test
+    void aGuestsOlderTailIsTheLastResortAndStopsNoOthersGumbelSampling() {
+        pool.join("g-old", WorkerTraits.of());
+        pool.serve("g-old", ALL);
+        pool.serve("m1", ALL);
+
+        assertThat(ticket(select(ANYONE)).required()).containsExactly(Capability.GUMBEL_SAMPLING);
+        assertThat(workers(select(ANYONE))).containsExactly("m1");
+        assertThat(ticket(select(List.of("g-old"))).required()).isEmpty();
+    }
+
+    @Test
+    void aSuspectIsRoutedApartFromOtherGuestsIfTheMembersLayersFit() {
+        pool.apply(
+                new Command.ChangePolicy(
+                        List.of(new Command.Setting("pool.audit_interval_millis", "0")),
+                        List.of()));
+        pool.join("g-head", "g-tail", "m-tail");
+        pool.serve("g-head", FRONT);
+        pool.serve("g-tail", BACK);
+        RouteQuery query = RouteQuery.newSession("m", 10).withServedBy(ANYONE);
+        SignedRoute shared = ((RouteResult.Found) routes.select(query)).route();
+        ReplaySchedule schedule = new ReplaySchedule(random);
+        ReplaySchedule.Size size = new ReplaySchedule.Size("m", 10, 0, 0);
+        PoolState state = pool.log.state();
+        SuspectRouter router =
+                new SuspectRouter(schedule, routes, state, new WorkerStandings(state));
+        schedule.onVerdict(new ReplayVerdict(Optional.of(Category.FAILED), List.of("id-g-head")));
+        pool.serve("m1", ALL);
+        assertThat(router.isolate(query, shared, size)).isEmpty();
+
+        pool.serve("m-tail", BACK);
+        assertThat(router.isolate(query, shared, size).orElseThrow().ticket().ticket().stages())
+                .map(RouteStage::workerId)
+                .containsExactly("g-head", "m-tail");
     }
 
     private void assertNeedsAnyone(RouteResult.NoRoute result) {

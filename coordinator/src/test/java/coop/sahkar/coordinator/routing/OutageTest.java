@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -84,6 +85,11 @@ class OutageTest {
 
         @Override
         public void release(Ticket ticket) {}
+
+        @Override
+        public boolean supports(String workerId, Capability capability) {
+            return true;
+        }
 
         @Override
         public boolean isGone(String workerId) {

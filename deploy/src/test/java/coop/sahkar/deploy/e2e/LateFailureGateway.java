@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.testing.ManualTime;
@@ -83,6 +84,11 @@ final class LateFailureGateway implements RouteSelector, AutoCloseable {
 
     @Override
     public void release(Ticket ticket) {}
+
+    @Override
+    public boolean supports(String workerId, Capability capability) {
+        return true;
+    }
 
     @Override
     public boolean isGone(String workerId) {

@@ -76,6 +76,7 @@ public final class PeopleReplies {
             long reporters,
             long lastAt,
             Map<String, Long> categories,
+            Optional<Map<String, Long>> replays,
             Optional<String> state,
             Optional<String> network) {}
 }

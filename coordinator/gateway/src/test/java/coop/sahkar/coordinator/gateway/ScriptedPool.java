@@ -28,6 +28,7 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -333,6 +334,11 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     @Override
     public void release(Ticket ticket) {
         released.add(ticket.epoch());
+    }
+
+    @Override
+    public boolean supports(String workerId, Capability capability) {
+        return true;
     }
 
     @Override

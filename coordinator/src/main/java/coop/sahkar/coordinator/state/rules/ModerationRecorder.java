@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts;
 import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * Writes what operators do to people into the public record; a pure part of {@link ActionRecorder}.
@@ -32,8 +33,8 @@ record ModerationRecorder(PoolState before, PoolState after, Actor actor) {
                                     .put("since", lockdown.sinceMillis())
                                     .appendTo(after)
                             : action(Action.END_LOCKDOWN, "").appendTo(after);
-            // Unrecorded: a guest's own keys are private, and so is who has reported whom.
-            case Command.RecoverGuest _, Command.ReportResponse _ -> after;
+            case Command.ReportResponse(var report) -> conviction(report.donors().getFirst());
+            case Command.RecoverGuest _ -> after; // A guest's own keys are private.
         };
     }
 
@@ -50,6 +51,17 @@ record ModerationRecorder(PoolState before, PoolState after, Actor actor) {
                         ? entry
                         : entry.put("blocked_until", command.blockUntilMillis()))
                 .appendTo(after);
+    }
+
+    /** Who has reported whom stays private; only a suspension that follows is recorded. */
+    private PoolState conviction(String donor) {
+        return Objects.equals(
+                        before.accounts().accounts().get(donor),
+                        after.accounts().accounts().get(donor))
+                ? after
+                : accounts(Action.SUSPEND, List.of(donor))
+                        .put("reason", ReplayRules.REASON)
+                        .appendTo(after);
     }
 
     private PoolState expiry() {

@@ -179,17 +179,27 @@ public final class ModerationRules {
                     Reason.INVALID,
                     "a report names 1 to %s donors".formatted(MAX_DONORS_PER_REPORT));
         }
+        if (report.category().isFinding() && !state.cluster().replaysResponses()) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "not every coordinator of the pool supports replays yet");
+        }
         Moderation moderation = state.accounts().moderation();
         List<Report> reports = new ArrayList<>(moderation.reports());
         reports.removeIf(old -> old.id().equals(report.id()));
         reports.add(report);
-        return RuleResult.accept(
+        PoolState next =
                 with(
                         state,
                         moderation.withReports(
                                 reports.subList(
                                         Math.max(0, reports.size() - MAX_REPORTS),
-                                        reports.size()))));
+                                        reports.size())));
+        return RuleResult.accept(
+                ReplayRules.convicted(next, report)
+                        .map(account -> ReplayRules.suspend(next, account))
+                        .orElse(next));
     }
 
     /** Drops the expired blocks and reports. */

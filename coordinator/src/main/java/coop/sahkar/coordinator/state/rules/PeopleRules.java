@@ -68,6 +68,9 @@ final class PeopleRules {
     /** Also lifts the blocks of their sign-up networks, unless another account has caused one. */
     static PoolState reinstate(PoolState before, List<Account> accounts) {
         PoolState state = withSuspension(before, accounts, "");
+        for (Account account : accounts) {
+            state = ReplayRules.reinstate(state, account);
+        }
         Set<String> networks =
                 accounts.stream()
                         .map(account -> account.guest().networkHash())
@@ -82,8 +85,7 @@ final class PeopleRules {
                 block -> networks.contains(block.hash()) && !block.reason().equals(AFTER_DELETION));
     }
 
-    private static PoolState withSuspension(
-            PoolState state, List<Account> accounts, String reason) {
+    static PoolState withSuspension(PoolState state, List<Account> accounts, String reason) {
         return StateChange.withAccounts(
                 state,
                 state.accounts()

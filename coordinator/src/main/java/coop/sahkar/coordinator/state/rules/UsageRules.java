@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state.rules;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.ledger.Ledger.Result;
 import coop.sahkar.governance.ledger.UsageBatch;
 
@@ -10,9 +11,20 @@ import coop.sahkar.governance.ledger.UsageBatch;
 final class UsageRules {
     private UsageRules() {}
 
+    /** A batch may have work from just before a suspension. */
+    private static String payee(PoolState state, String workerId) {
+        return state.cluster().replaysResponses()
+                        && state.ownerOf(workerId)
+                                .filter(owner -> !owner.suspension().isEmpty())
+                                .isPresent()
+                ? AccountName.COMMONS
+                : state.accountOf(workerId);
+    }
+
     /** Posts a batch. A duplicate is accepted and changes nothing. */
     static RuleResult post(PoolState state, UsageBatch batch) {
-        return switch (state.ledger().post(batch, state::accountOf, state.policy().ledger())) {
+        return switch (state.ledger()
+                .post(batch, worker -> payee(state, worker), state.policy().ledger())) {
             case Result.Posted(var next) -> {
                 boolean tracksEarnings = state.cluster().level() >= FeatureLevel.WITHHOLDING;
                 PoolState counted =

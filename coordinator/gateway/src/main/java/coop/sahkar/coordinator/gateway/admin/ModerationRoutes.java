@@ -106,6 +106,7 @@ public final class ModerationRoutes {
                                     "response_unknown"));
         }
         moderation.report(request.caller(), id, body.text("category", "wrong"), donors.get());
+        responses.replay(request.caller(), id);
         return Json.reply(new FiledReport("report", id));
     }
 
@@ -181,12 +182,14 @@ public final class ModerationRoutes {
         List<ReportedDonor> donors = new ArrayList<>();
         for (ModerationService.DonorReports donor : moderation.reportsByDonor(state)) {
             Map<String, Long> categories = new LinkedHashMap<>();
+            Map<String, Long> replays = new LinkedHashMap<>();
             for (Moderation.Report.Category category : Moderation.Report.Category.values()) {
-                categories.put(
-                        category.name().toLowerCase(Locale.ROOT),
-                        donor.reports().stream()
-                                .filter(report -> report.category() == category)
-                                .count());
+                (category.isFinding() ? replays : categories)
+                        .put(
+                                category.name().toLowerCase(Locale.ROOT),
+                                donor.reports().stream()
+                                        .filter(report -> report.category() == category)
+                                        .count());
             }
             Optional<Account> account =
                     Optional.ofNullable(state.accounts().accounts().get(donor.donor()));
@@ -196,10 +199,11 @@ public final class ModerationRoutes {
                             deleted.map(DeletedDonor::name)
                                     .orElse(state.accounts().nameOf(donor.donor())),
                             guests.contains(donor.donor()),
-                            donor.reports().size(),
+                            donor.ofUsers().size(),
                             donor.reporters(),
                             donor.reports().getLast().atMillis() / 1_000,
                             categories,
+                            Optional.of(replays),
                             Optional.of(stateOf(donor.donor(), account)),
                             account.map(one -> one.guest().networkHash())
                                     .or(() -> deleted.map(DeletedDonor::networkHash))

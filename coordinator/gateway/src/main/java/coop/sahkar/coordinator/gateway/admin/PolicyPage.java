@@ -127,6 +127,11 @@ public final class PolicyPage {
                 .put("where", "memory of the coordinator that answered")
                 .put("seconds", GatewayLimits.RECONNECT_TIMEOUT_MILLIS / 1_000);
         list.addObject()
+                .put("what", "a request that a guest's worker served, with its response")
+                .put("where", "memory of the coordinator that answered")
+                .put("seconds", 2 * GatewayLimits.REPLAY_MILLIS / 1_000)
+                .put("words", "half of that time for a report, and half for a replay");
+        list.addObject()
                 .put("what", "the KV cache of a finished chat, to speed up its next turn")
                 .put(
                         "where",
@@ -169,7 +174,7 @@ public final class PolicyPage {
                 "until the block expires or is lifted" + IN_BACKUPS);
         putStored(
                 list,
-                "reports of responses: time, category, donors, and a keyed hash of the reporter, without text",
+                "reports of responses and findings of replays: time, category, donors, and a keyed hash of the caller, without text",
                 "%d days".formatted(TimeUnit.MILLISECONDS.toDays(Moderation.Report.LIFETIME_MILLIS))
                         + IN_BACKUPS);
         putStored(
@@ -221,6 +226,9 @@ public final class PolicyPage {
                 guests.needConsent()
                         ? "Guests are strangers for whom no member vouches. Their workers serve visitors' and guests' requests without tools, and others only if served_by names @anyone or the guest. Set served_by to @members to keep a request from them."
                         : "Guests are strangers for whom no member vouches. Their workers, if the pool has any, may serve every request. Set served_by to @members to keep a request from them.");
+        json.put(
+                "replays",
+                "Members' workers recompute a sample of the responses that guests' workers served, and those that are reported, unless served_by excludes members. They can then read the prompt and completion. Most responses are not checked, and none before it is sent.");
         json.put(
                 "address",
                 "only the coordinators; workers see a pseudonym of the account, and the request's served_by list. A donor's address is also seen by operators, and by workers that are neighbours in a route or share a download");

@@ -77,7 +77,7 @@ public final class CompletionDispatcher {
         this.echoes =
                 new EchoResolver(new TokenizerClient(runner), runner.pool()::defaultMaxTokens);
         this.truncator = new ContextTruncator(runner);
-        this.responses = new RecentResponses(runner.pool());
+        this.responses = new RecentResponses(runner.pool(), runner.replayer());
     }
 
     public GenerationRunner runner() {

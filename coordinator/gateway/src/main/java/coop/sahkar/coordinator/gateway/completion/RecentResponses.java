@@ -5,6 +5,8 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.FairCache;
 import coop.sahkar.coordinator.gateway.generation.ForwardingListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
+import coop.sahkar.coordinator.gateway.generation.GenerationRun;
+import coop.sahkar.coordinator.gateway.generation.Replayer;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RouteStageMessage;
@@ -32,6 +34,7 @@ public final class RecentResponses {
     private static final int WRITER_IDLE_SECONDS = 10;
 
     private final GatewayPool pool;
+    private final Replayer replayer;
     private final FairCache<Key, Response> responses;
 
     private final Optional<ResponseJournal> journal;
@@ -48,11 +51,16 @@ public final class RecentResponses {
                     new ThreadPoolExecutor.DiscardPolicy());
 
     /** Both are hashed: a visitor's account is an address, and a gRPC caller chooses the id. */
-    private record Key(String caller, String response) {}
+    private record Key(String caller, String response) {
+        String text() {
+            return caller + response;
+        }
+    }
 
     private record Response(long atMillis, List<String> donors) {}
 
-    RecentResponses(GatewayPool pool) {
+    RecentResponses(GatewayPool pool, Replayer replayer) {
+        this.replayer = replayer;
         this.pool = pool;
         this.responses = new FairCache<>(MAX_RESPONSES, RETENTION.toMillis(), pool.time());
         this.journal = pool.responsesFile().map(ResponseJournal::new);
@@ -82,6 +90,12 @@ public final class RecentResponses {
     public GenerationListener track(Caller caller, String responseId, GenerationListener listener) {
         Key key = key(caller, responseId);
         return new ForwardingListener(listener) {
+            @Override
+            public void onBegin(GenerationRun run) {
+                run.setReportKey(key.text());
+                super.onBegin(run);
+            }
+
             @Override
             public void onEvent(GenerationEvent event) {
                 if (event.hasStarted()) {
@@ -119,6 +133,11 @@ public final class RecentResponses {
     /** Returns the donors of one of the caller's responses; empty if it is not known here. */
     public Optional<List<String>> donorsOf(Caller caller, String responseId) {
         return donorsOf(key(caller, responseId));
+    }
+
+    /** Has one of the caller's responses replayed, if guests served it a short while ago. */
+    public void replay(Caller caller, String responseId) {
+        replayer.onReported(key(caller, responseId).text());
     }
 
     private Optional<List<String>> donorsOf(Key key) {

@@ -9,6 +9,8 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.SequencedMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +23,7 @@ public final class FairCache<K, V> {
     private final int maxWeight;
     private final long ttlMillis;
     private final Time time;
+    private boolean evictionScheduled;
 
     /** Oldest first, like each account's keys. */
     private final SequencedMap<K, Entry<V>> entries = new LinkedHashMap<>();
@@ -40,6 +43,13 @@ public final class FairCache<K, V> {
         return entry == null ? null : entry.value();
     }
 
+    /** Removes an entry, and returns its value. */
+    public synchronized @Nullable V take(K key) {
+        V value = find(key);
+        remove(key);
+        return value;
+    }
+
     /** Adds or replaces an entry, which becomes the newest. */
     public synchronized void put(String account, K key, V value, int weight) {
         evictExpired();
@@ -57,13 +67,29 @@ public final class FairCache<K, V> {
         }
     }
 
-    /** Frees the expired entries, as every other call does; returns whether any entry is left. */
-    public synchronized boolean evictExpired() {
+    /**
+     * Frees the entries when they expire, also while the cache is idle. An empty one needs no
+     * timer.
+     */
+    public synchronized void evictOnTime(ScheduledExecutorService timer) {
+        evictExpired();
+        if (!entries.isEmpty() && !evictionScheduled && !timer.isShutdown()) {
+            evictionScheduled = true;
+            long delay = entries.firstEntry().getValue().expiryMillis() - time.monotonicMillis();
+            var _ = timer.schedule(() -> onEvictionDue(timer), delay, TimeUnit.MILLISECONDS);
+        }
+    }
+
+    private synchronized void onEvictionDue(ScheduledExecutorService timer) {
+        evictionScheduled = false;
+        evictOnTime(timer);
+    }
+
+    private void evictExpired() {
         long nowMillis = time.monotonicMillis();
         while (!entries.isEmpty() && entries.firstEntry().getValue().expiryMillis() <= nowMillis) {
             remove(entries.firstEntry().getKey());
         }
-        return !entries.isEmpty();
     }
 
     private void remove(K key) {

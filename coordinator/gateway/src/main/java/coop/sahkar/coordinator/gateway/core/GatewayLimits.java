@@ -268,6 +268,9 @@ public final class GatewayLimits {
      */
     public static final int TIME_SLICE_TOKENS = 2048;
 
+    /** How long a guest's response is held for a report, and how long its replay may then take. */
+    public static final int REPLAY_MILLIS = 10 * 60 * 1_000;
+
     private GatewayLimits() {}
 
     /**

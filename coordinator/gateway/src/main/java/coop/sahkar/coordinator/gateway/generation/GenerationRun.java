@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.generation;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Action;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.Call;
@@ -14,9 +15,12 @@ import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.ResumeP
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.RoutingAction;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.replay.ReplaySchedule;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -35,6 +39,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -79,6 +84,18 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private @Nullable SealedTicket signedTicket;
     private boolean guestsTookPart;
 
+    /** Null unless this is a replay, or its response might get one. */
+    private final @Nullable ResponseRecorder recorder;
+
+    /** The query of the first route, until that is selected. */
+    private @Nullable RouteQuery firstQuery;
+
+    /** What the replay schedule has reserved because the route isolates a suspect. */
+    private ReplaySchedule.@Nullable Size reserved;
+
+    private String reportKey = "";
+    private int deliveredTokens;
+
     /** Whether the generation was paused or cut off, so that no head has measured all of it. */
     private boolean interrupted;
 
@@ -92,6 +109,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
             Caller caller,
             Workload workload,
             @Nullable Deadline deadline,
+            long requestedAtMillis,
             GenerationListener listener) {
         this.runner = runner;
         this.pool = runner.pool();
@@ -104,8 +122,11 @@ public final class GenerationRun implements AdmissionController.Applicant {
         this.meter = new GenerationMeter(pool.usage(), caller.account(), request);
         ResumePoint point = request.getResume().getPoint();
         Ticket resumed = request.hasResume() ? pool.verifyTicket(point.getTicket()) : null;
-        this.requestedAtMillis =
-                resumed == null ? runner.time().unixMillis() : point.getAskedAtMillis();
+        this.requestedAtMillis = resumed == null ? requestedAtMillis : point.getAskedAtMillis();
+        this.recorder =
+                isReplay() || runner.replayer().appliesTo(request)
+                        ? new ResponseRecorder(pool)
+                        : null;
         int estimate = runner.sizer().estimate(request);
         int tierLimit = caller.tier().contextTokens();
         this.machine =
@@ -158,6 +179,19 @@ public final class GenerationRun implements AdmissionController.Applicant {
         return pool.loadPercent(request.getModel());
     }
 
+    /** Names the response for {@link Replayer#onReported}. Call it from {@code onBegin}. */
+    public void setReportKey(String key) {
+        reportKey = key;
+    }
+
+    @Nullable ResponseRecorder recorded() {
+        return recorder;
+    }
+
+    private boolean isReplay() {
+        return request.getSampling().getMargins();
+    }
+
     /** Requests one event. Thread-safe. */
     public void requestNext() {
         submit(new Event.ClientReady());
@@ -194,7 +228,31 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     @Override
     public void onRouted(RouteResult result) {
-        submit(new Event.Routed(result));
+        syncContext.execute(() -> handle(new Event.Routed(withSuspectApart(result))));
+    }
+
+    private RouteResult withSuspectApart(RouteResult result) {
+        RouteQuery query = firstQuery;
+        firstQuery = null;
+        if (query == null
+                || recorder == null
+                || machine.state() != GenerationStateMachine.State.QUEUED
+                || !(result instanceof RouteResult.Found(var selected))) {
+            return result;
+        }
+        ReplaySchedule.Size size = size();
+        Optional<SignedRoute> apart = runner.replayer().suspects().isolate(query, selected, size);
+        reserved = apart.isPresent() ? size : null;
+        return new RouteResult.Found(apart.orElse(selected));
+    }
+
+    /** Uses no count of a head, which could make its responses too costly to replay. */
+    private ReplaySchedule.Size size() {
+        return new ReplaySchedule.Size(
+                request.getModel(),
+                RequestRules.estimatePromptTokens(request),
+                prefixReuse == null ? 0 : prefixReuse.cachedShare(),
+                deliveredTokens);
     }
 
     @Override
@@ -263,8 +321,10 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private void performRouting(RoutingAction action) {
 
         switch (action) {
-            case RoutingAction.Enqueue(var query) ->
-                    admission.enqueue(this, Flow.of(caller, workload), lookUpPrefix(query));
+            case RoutingAction.Enqueue(var query) -> {
+                firstQuery = lookUpPrefix(query);
+                admission.enqueue(this, Flow.of(caller, workload), firstQuery);
+            }
             case RoutingAction.AdmitResumed(var query) ->
                     admission.admitResumed(this, Flow.of(caller, workload), query);
             case RoutingAction.Requeue(var query, var ifRefused) -> {
@@ -433,6 +493,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         }
         guestsTookPart |= hasGuests(ticket);
         meter.onRoute(ticket);
+        recordRoute(ticket);
         runner.standbys().onRoute(ticket);
         RunRequest run =
                 HeadRequests.run(
@@ -446,6 +507,31 @@ public final class GenerationRun implements AdmissionController.Applicant {
         } catch (IllegalArgumentException | IllegalStateException unreachable) {
             LOG.warn("cannot connect to head {} at {}", stage.workerId(), stage.endpoint());
             handle(receiver.closed(Status.UNAVAILABLE));
+        }
+    }
+
+    private void recordRoute(Ticket ticket) {
+        if (recorder != null) {
+            recorder.onRoute(ticket, !machine.engine().equals(ShardStatus.Engine.NONE));
+        }
+    }
+
+    /** Precedes the final event, so that the client can report the response at once. */
+    private void offerForReplay() {
+        Replayer replayer = runner.replayer();
+        if (reserved != null) {
+            replayer.schedule().refund(reserved);
+        }
+        if (isReplay() || lastTokenMillis == NEVER) {
+            return;
+        }
+        ReplaySchedule.Size size = size();
+        replayer.schedule().onServed(size);
+        if (recorder != null) {
+
+            replayer.onEnded(
+                    new Replayer.Response(caller, request, requestedAtMillis, size, recorder),
+                    reportKey);
         }
     }
 
@@ -517,6 +603,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (slot != null) {
                     slot.release();
                 }
+                offerForReplay();
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {
@@ -581,6 +668,10 @@ public final class GenerationRun implements AdmissionController.Applicant {
         if (prefixReuse != null) {
             prefixReuse.onEvent(event);
         }
+        deliveredTokens += event.getDelta().getTokensCount();
+        if (recorder != null) {
+            recorder.onEvent(event);
+        }
         listener.onEvent(event);
     }
 
@@ -596,7 +687,10 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
     private void record(Report report) {
         switch (report) {
-            case Report.Accepted(var event, var ticket) -> meter.onEvent(event, ticket, now());
+            case Report.Accepted(var event, var ticket) -> {
+                meter.onEvent(event, ticket, now());
+                recordRoute(ticket);
+            }
             case Report.Repaired(var session, int epoch) ->
                     pool.repairLog().onFinished(session, epoch);
             case Report.WorkerFailed(var workerId, var problem, var _) ->

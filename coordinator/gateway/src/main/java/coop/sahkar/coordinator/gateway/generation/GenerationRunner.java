@@ -55,6 +55,7 @@ public final class GenerationRunner implements AutoCloseable {
     private final StandbyHeads standbys = new StandbyHeads(this);
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
     private final PrefixCacheIndex conversations;
+    private final Replayer replayer;
     private final Optional<PrefixIndexReplicator> replicator;
 
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
@@ -79,6 +80,7 @@ public final class GenerationRunner implements AutoCloseable {
         this.concurrency = new ConcurrencyLimiter(pool, timer);
         this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
         this.flexAdmission = admission.newFlexController();
+        this.replayer = new Replayer(this);
         this.conversations =
                 new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS, time.unixMillis());
         this.replicator =
@@ -118,7 +120,28 @@ public final class GenerationRunner implements AutoCloseable {
                         caller,
                         caller.hasFlexLimits() ? Workload.FLEX : workload,
                         deadline,
+                        time.unixMillis(),
                         listener);
+        launch(run, request, listener);
+    }
+
+    /** Starts the replay of a request that was made at this Unix time. */
+    void startReplay(GenerateRequest replay, long requestedAtMillis, GenerationListener listener) {
+        Deadline deadline = Deadline.after(GatewayLimits.REPLAY_MILLIS, TimeUnit.MILLISECONDS);
+        launch(
+                new GenerationRun(
+                        this,
+                        replay,
+                        Caller.replayer(),
+                        Workload.FLEX,
+                        deadline,
+                        requestedAtMillis,
+                        listener),
+                replay,
+                listener);
+    }
+
+    private void launch(GenerationRun run, GenerateRequest request, GenerationListener listener) {
         Problem rejection = validate(request);
         if (rejection == null) {
             running.add(run);
@@ -140,8 +163,11 @@ public final class GenerationRunner implements AutoCloseable {
      * request.
      */
     private GenerateRequest resolve(GenerateRequest original, Caller caller) {
-        return models.resolve(original).toBuilder()
-                .setFlex(caller.flex())
+        GenerateRequest.Builder request = models.resolve(original).toBuilder();
+        if (request.getSampling().getMargins()) {
+            request.getSamplingBuilder().clearMargins();
+        }
+        return request.setFlex(caller.flex())
                 .clearServedBy()
                 .addAllServedBy(caller.servedBy())
                 .build();
@@ -245,6 +271,10 @@ public final class GenerationRunner implements AutoCloseable {
 
     AdmissionController admission(Caller caller) {
         return caller.flex() ? flexAdmission : admission;
+    }
+
+    public Replayer replayer() {
+        return replayer;
     }
 
     StandbyHeads standbys() {

@@ -9,8 +9,6 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ImagePixels;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /** Recently decoded images, since an agent resends all its screenshots each turn. Thread-safe. */
@@ -32,7 +30,6 @@ final class ImageCache {
 
     private final FairCache<Key, ImagePixels> entries;
     private final ScheduledExecutorService timer;
-    private final AtomicBoolean cleanUpScheduled = new AtomicBoolean();
 
     ImageCache(Time time, ScheduledExecutorService timer) {
         this.timer = timer;
@@ -41,22 +38,6 @@ final class ImageCache {
                         GatewayLimits.MAX_IMAGE_CACHE_BYTES,
                         GatewayLimits.IMAGE_CACHE_TTL_MILLIS,
                         time);
-    }
-
-    /** An idle cache would keep expired entries. An empty one needs no timer. */
-    private void scheduleCleanUp() {
-        if (entries.evictExpired() && cleanUpScheduled.compareAndSet(false, true)) {
-            var _ =
-                    timer.schedule(
-                            this::cleanUp,
-                            GatewayLimits.IMAGE_CACHE_TTL_MILLIS,
-                            TimeUnit.MILLISECONDS);
-        }
-    }
-
-    private void cleanUp() {
-        cleanUpScheduled.set(false);
-        scheduleCleanUp();
     }
 
     /** An image that is found stays for another lifetime. */
@@ -70,6 +51,6 @@ final class ImageCache {
 
     void put(Key key, ImagePixels pixels) {
         entries.put(key.account(), key, pixels, ENTRY_BYTES + pixels.getData().size());
-        scheduleCleanUp();
+        entries.evictOnTime(timer);
     }
 }

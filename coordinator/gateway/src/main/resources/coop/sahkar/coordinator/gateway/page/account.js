@@ -63,6 +63,7 @@ function Given({ account, onChanged }) {
         ],
       }),
       h("p", {}, t("priorityNote", { times })),
+      account.role === "guest" && h("p", {}, t("guestIsChecked")),
       h(PublicName, { account, onChanged }),
       account.role === "guest" &&
         (machines.length > 0 || account.application) &&

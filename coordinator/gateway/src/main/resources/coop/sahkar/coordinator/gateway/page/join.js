@@ -83,6 +83,7 @@ export function JoinPage({ about, account }) {
       { class: "steps" },
       !isLocalPool(about) && h("li", {}, t("stepInstall")),
       h("li", {}, t("stepVerify")),
+      account?.role === "guest" && h("li", {}, t("guestIsChecked")),
       h("li", {}, t("stepLeave")),
     ),
     h("p", {}, h("a", { href: "help?page=guides/lend" }, t("readLendGuide"))),

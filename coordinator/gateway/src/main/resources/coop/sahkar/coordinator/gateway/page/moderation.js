@@ -11,7 +11,7 @@ import { LongTable } from "./tables.js";
 
 /** @typedef {{ id: string, network: string | null, reason: string, expires_at: number }} Block */
 /** @typedef {{ donor: string, guest: boolean, reports: number, reporters: number, categories: Record<string, number>, last_at: number,
- *     state: "active" | "suspended" | "deleted", network: string | null }} DonorReports */
+ *     replays?: Record<string, number>,     state: "active" | "suspended" | "deleted", network: string | null }} DonorReports */
 
 const POLL_MILLIS = 15_000;
 const MAX_NOTICE_CHARS = 500;
@@ -100,6 +100,8 @@ function NoticeEditor({ notice }) {
   );
 }
 
+const FINDINGS = /** @type {const} */ (["failed_alone", "failed", "disputed"]);
+
 /** @param {{ membersDecide: boolean }} props */
 function Reports({ membersDecide }) {
   const list = useFetch("v1/reports", POLL_MILLIS);
@@ -114,6 +116,7 @@ function Reports({ membersDecide }) {
       reports,
       reporters,
       categories,
+      replays = {},
       last_at,
       state,
       network,
@@ -138,6 +141,13 @@ function Reports({ membersDecide }) {
           ),
         ),
       ],
+      FINDINGS.filter((finding) => replays[finding] > 0).map((finding) =>
+        h(
+          "small",
+          {},
+          t("settingValue", { name: t(`replay_${finding}`), value: replays[finding] }),
+        ),
+      ),
       formatTime(last_at),
       state !== "active"
         ? h("span", { class: "bad" }, t(state))
@@ -159,6 +169,7 @@ function Reports({ membersDecide }) {
     "reports",
     t("reports"),
     h("p", {}, t("reportsIntro")),
+    h("p", {}, t("replaysIntro")),
     list.error,
     list.value && donors.length === 0 && h("p", { class: "muted" }, t("reportsNone")),
     h(LongTable, {
@@ -167,7 +178,7 @@ function Reports({ membersDecide }) {
       items: donors,
       words: ({ donor }) => [donor],
       findsPeople: true,
-      titles: [t("donor"), t("reporters"), t("reports"), t("lastReport"), ""],
+      titles: [t("donor"), t("reporters"), t("reports"), t("replays"), t("lastReport"), ""],
       row,
     }),
   );

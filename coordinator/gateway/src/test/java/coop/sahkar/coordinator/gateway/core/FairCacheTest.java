@@ -49,7 +49,7 @@ class FairCacheTest {
         assertThat(cache.find(1)).isNull();
         assertThat(cache.find(0)).isEqualTo("new");
 
-        time.advance(Duration.ofMillis(TTL_MILLIS));
-        assertThat(cache.evictExpired()).isFalse();
+        assertThat(cache.take(0)).isEqualTo("new");
+        assertThat(cache.find(0)).isNull();
     }
 }

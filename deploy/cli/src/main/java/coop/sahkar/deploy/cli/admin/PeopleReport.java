@@ -10,7 +10,7 @@ import coop.sahkar.governance.reply.PeopleReplies.PeoplePage;
 import coop.sahkar.governance.reply.PeopleReplies.Person;
 import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.util.List;
-import java.util.Optional;
+import java.util.Map;
 
 /** Formats the responses of the routes for accounts, blocks and reports. */
 final class PeopleReport {
@@ -107,21 +107,41 @@ final class PeopleReport {
     }
 
     static String reports(List<ReportedDonor> donors) {
-        Table table = new Table("DONOR", "REPORTERS", "WRONG", "HARMFUL", "SPAM", "LAST");
+        Table table =
+                new Table(
+                        "DONOR",
+                        "REPORTERS",
+                        "WRONG",
+                        "HARMFUL",
+                        "SPAM",
+                        "DISPUTED",
+                        "FAILED",
+                        "ALONE",
+                        "LAST");
         for (ReportedDonor donor : donors) {
+            Map<String, Long> replays = donor.replays().orElse(Map.of());
             table.row(
                     escape(donor.donor())
                             + (donor.guest() ? " (guest)" : "")
-                            + (donor.state().equals(Optional.of("deleted")) ? " (deleted)" : ""),
+                            + donor.state()
+                                    .filter(state -> !state.equals("active"))
+                                    .map(state -> " (" + escape(state) + ")")
+                                    .orElse(""),
                     donor.reporters(),
                     donor.categories().getOrDefault("wrong", 0L),
                     donor.categories().getOrDefault("harmful", 0L),
                     donor.categories().getOrDefault("spam", 0L),
+                    replays.getOrDefault("disputed", 0L),
+                    replays.getOrDefault("failed", 0L) + replays.getOrDefault("failed_alone", 0L),
+                    replays.getOrDefault("failed_alone", 0L),
                     time(donor.lastAt()));
         }
         return donors.isEmpty()
-                ? "No response has been reported."
-                : table + "\nA report counts against every donor on the response's route.";
+                ? "No response has been reported, and no replay has found a difference."
+                : table
+                        + "\nA report counts against every donor on the response's route."
+                        + "\nReplays on members' machines found small differences (DISPUTED) or gross ones (FAILED)."
+                        + "\nALONE: no other guest can have caused the failure; three, for different callers, suspend a guest.";
     }
 
     static String count(long count, String noun) {
