@@ -13,7 +13,8 @@ class FaultyDonorSimulationTest {
     @ParameterizedTest
     @CsvSource({"1, 3", "2, 1", "3, 3", "4, 3", "5, 0"})
     void aTenthOfBadDonorsSpoilsFewAnswersAndNoHonestOneIsBlamed(long seed, int leastQuarantined) {
-        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(seed, 30, 0, 3, _ -> {});
+        FaultyDonorSimulation.Report report =
+                FaultyDonorSimulation.run(seed, 30, 0, 3, true, _ -> {});
         assertThat(report.meetsTargets()).as(report.text()).isTrue();
         assertThat(report.answered()).as(report.text()).isGreaterThan(1_000);
         assertThat(report.faultyQuarantined())
@@ -22,8 +23,18 @@ class FaultyDonorSimulationTest {
     }
 
     @Test
+    void guestsWhoPassEveryProbeAreSuspendedWithinTheBudget() {
+        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(6, 30, 0, 6, true, _ -> {});
+
+        assertThat(report.honestSuspended()).as(report.text()).isZero();
+        assertThat(report.faultySuspended()).as(report.text()).isPositive();
+        assertThat(report.replayShare()).as(report.text()).isLessThan(0.03);
+    }
+
+    @Test
     void aHundredColludingAccountsHarmNoHonestDonorAndNoMembersRequest() {
-        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(6, 30, 100, 1, _ -> {});
+        FaultyDonorSimulation.Report report =
+                FaultyDonorSimulation.run(7, 30, 100, 1, true, _ -> {});
 
         assertThat(report.meetsTargets()).as(report.text()).isTrue();
         assertThat(report.faultyQuarantined()).as(report.text()).isPositive();

@@ -121,15 +121,20 @@ final class SimulateCommand extends Subcommand {
     @Option(
             names = "--faulty-donors",
             description =
-                    "Instead of faults, simulate five members and many guests under load; a tenth of the guests compute wrongly, overstate their speed or give false testimony. Takes --workers (default: 30) and --hours (default: 6).")
+                    "Instead of faults, simulate five members and many guests under load; a tenth of the guests compute wrongly, overstate their speed, give false testimony or alter responses. Takes --workers (default: 30) and --hours (default: 6).")
     private boolean faultyDonors;
 
     @Option(
             names = "--colluders",
             paramLabel = "N",
             description =
-                    "With --faulty-donors: add N guests who vouch for each other and accuse the others. Default: 0.")
+                    "With --faulty-donors: add N guests who vouch for each other and accuse the others, and callers who help them. Default: 0.")
     private int colluders;
+
+    @Option(
+            names = "--no-replays",
+            description = "With --faulty-donors: replay no response, for comparison.")
+    private boolean noReplays;
 
     @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
@@ -151,6 +156,9 @@ final class SimulateCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--colluders needs --faulty-donors, and takes 0 to " + MAX_DONORS + ".");
+        }
+        if (noReplays && !faultyDonors) {
+            throw new CommandFailure(ExitCode.USAGE, "--no-replays needs --faulty-donors.");
         }
         if (singleModelDonors && !week) {
             throw new CommandFailure(ExitCode.USAGE, "--single-model-donors needs --week.");
@@ -190,7 +198,12 @@ final class SimulateCommand extends Subcommand {
         int donors = donors("--faulty-donors");
         var report =
                 FaultyDonorSimulation.run(
-                        seed, donors, colluders, simulatedHours(DEFAULT_DONOR_HOURS), traceSink);
+                        seed,
+                        donors,
+                        colluders,
+                        simulatedHours(DEFAULT_DONOR_HOURS),
+                        !noReplays,
+                        traceSink);
         out().println(report.text());
         out().flush();
         return report.meetsTargets();

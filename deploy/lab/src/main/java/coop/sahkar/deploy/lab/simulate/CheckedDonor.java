@@ -62,6 +62,8 @@ final class CheckedDonor {
         OVERSTATES,
         /** It serves correctly, and gives the faulty workers' answer whenever it is a witness. */
         FALSE_WITNESS,
+        /** It passes every probe, and alters every response from a random time on. */
+        CHEAT,
         /**
          * It passes its probation, claims ten times its speed, serves wrongly, and is a false
          * witness.
@@ -117,7 +119,12 @@ final class CheckedDonor {
     }
 
     boolean servesWrongly() {
+        return computesWrongly() || (kind == Kind.CHEAT && liveness.clockMillis() >= faultAtMillis);
+    }
+
+    private boolean computesWrongly() {
         return kind != Kind.HONEST
+                && kind != Kind.CHEAT
                 && kind != Kind.FALSE_WITNESS
                 && liveness.clockMillis() >= faultAtMillis;
     }
@@ -130,6 +137,11 @@ final class CheckedDonor {
                 shard.requestsEndAtMillis.add(endMillis);
             }
         });
+    }
+
+    /** The requests that it is serving. */
+    int sessions() {
+        return shards.values().stream().mapToInt(shard -> shard.requestsEndAtMillis.size()).sum();
     }
 
     /** Follows the placement, does what is due, and reports. */
@@ -206,7 +218,7 @@ final class CheckedDonor {
         if (loads) {
             disk.add(new HeldShard(model.id(), span));
             shard.phase = ShardStatus.Phase.SERVING;
-            shard.soundBaseline = !servesWrongly();
+            shard.soundBaseline = !computesWrongly();
         }
         if (loads
                 || (shard.phase == ShardStatus.Phase.SERVING
@@ -215,7 +227,7 @@ final class CheckedDonor {
             checkWork += PROBE_TOKENS * span.length();
             shard.testedAtMillis = now;
             shard.testedRows = shard.rows;
-            if (shard.soundBaseline && servesWrongly()) {
+            if (shard.soundBaseline && computesWrongly()) {
                 shard.phase = ShardStatus.Phase.FAILED;
                 return false;
             }
@@ -243,7 +255,7 @@ final class CheckedDonor {
         boolean lies = testifies && (kind == Kind.FALSE_WITNESS || kind == Kind.COLLUDER);
         boolean soundCpu = kind == Kind.BROKEN_SHARDS || kind == Kind.COLLUDER;
         // All have the same defect, and so vouch for each other.
-        long deviation = lies || (servesWrongly() && (shard != null || !soundCpu)) ? 1 : 0;
+        long deviation = lies || (computesWrongly() && (shard != null || !soundCpu)) ? 1 : 0;
         liveness.checks()
                 .onResult(
                         id,

@@ -9,11 +9,16 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.replay.ReplaySchedule;
+import coop.sahkar.coordinator.replay.ReplayVerdict;
+import coop.sahkar.coordinator.replay.SuspectRouter;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
+import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RecentLosses;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -33,11 +38,13 @@ import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Ticket;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -48,9 +55,9 @@ import java.util.stream.Stream;
 
 /**
  * Simulates five members and many guests who serve a 70B model under load. A tenth of the guests
- * are faulty or dishonest, and colluding accounts may join them. It runs the production code for
- * the replicated state, placement, routing and checks; the leader changes halfway. Workers and
- * their results are models.
+ * are faulty or dishonest. Colluding accounts may join them, together with callers who try to get
+ * honest donors convicted. It runs the production code for the replicated state, placement,
+ * routing, checks and replays; the leader changes halfway. Workers and their results are models.
  */
 public final class FaultyDonorSimulation {
     private static final long STEP_MILLIS = 5_000;
@@ -69,6 +76,11 @@ public final class FaultyDonorSimulation {
     private static final double MAX_WRONG_SHARE = 0.01;
     private static final double MAX_CHECK_SHARE = 0.03;
 
+    private static final int CALLERS = 200;
+
+    /** With colluders, this share of the requests comes from their accomplices. */
+    private static final double HOSTILE_SHARE = 0.2;
+
     private final SeededRandom random;
     private final Consumer<String> trace;
     private final SortedMap<String, CheckedDonor> donors = new TreeMap<>();
@@ -80,6 +92,13 @@ public final class FaultyDonorSimulation {
     private long now;
     private final Liveness liveness = new Liveness(() -> state, new LeaseTable(0), () -> now);
     private final RouteSelector routes;
+    private final ReplaySchedule.Size size =
+            new ReplaySchedule.Size(manifest.id(), PROMPT_TOKENS, 0, OUTPUT_TOKENS);
+    private final SimulatedReplays replays;
+    private final Set<String> suspended = new TreeSet<>();
+    private boolean hostileCallers;
+    private boolean replaying;
+    private long sharedSessions;
     private long commands;
     private int answered;
     private int wrong;
@@ -94,6 +113,8 @@ public final class FaultyDonorSimulation {
      * @param membersFailed the members' requests that had no route after the first answer, or met a
      *     guest
      * @param checkShare the compute of self-tests and checks, relative to that of requests
+     * @param replayShare the same for replays
+     * @param membersLoad the other requests on the busiest worker of a member's route, on average
      */
     public record Report(
             String scenario,
@@ -105,11 +126,17 @@ public final class FaultyDonorSimulation {
             boolean colluders,
             long faultyQuarantined,
             long honestQuarantined,
+            long faultySuspended,
+            long honestSuspended,
             double checkShare,
+            double replayShare,
+            double membersLoad,
             long checkBytesPerDonor) {
+
         /** A majority of colluders may spoil responses that allow any worker. */
         public boolean meetsTargets() {
             return honestQuarantined == 0
+                    && honestSuspended == 0
                     && membersAnswered > 0
                     && membersFailed == 0
                     && (colluders
@@ -120,17 +147,21 @@ public final class FaultyDonorSimulation {
         public String text() {
             return String.format(
                     Locale.ROOT,
-                    "%s: %d answers, %.2f %% wrong, %d unanswered; members' requests: %d answered, %d failed; quarantined: %d faulty, %d honest; checks: %.1f %% of compute, %s downloaded per donor%s",
+                    "%s: %d answers, %.2f %% wrong, %d unanswered; members' requests: %d answered, %d failed, %.2f others at their workers; quarantined: %d faulty, %d honest; suspended: %d faulty, %d honest; checks: %.1f %% of compute, %s downloaded per donor; replays: %.1f %% of compute%s",
                     scenario,
                     answered,
                     100.0 * wrong / Math.max(1, answered),
                     unanswered,
                     membersAnswered,
                     membersFailed,
+                    membersLoad,
                     faultyQuarantined,
                     honestQuarantined,
+                    faultySuspended,
+                    honestSuspended,
                     100 * checkShare,
                     ByteSizes.format(checkBytesPerDonor),
+                    100 * replayShare,
                     meetsTargets() ? "" : "; a target is missed");
         }
     }
@@ -138,6 +169,7 @@ public final class FaultyDonorSimulation {
     private FaultyDonorSimulation(long seed, Consumer<String> trace) {
         this.random = new SeededRandom(seed);
         this.trace = trace;
+        replays = new SimulatedReplays(new SeededRandom(~seed), size);
         routes =
                 new PoolRouteSelector(
                         () -> state,
@@ -151,15 +183,22 @@ public final class FaultyDonorSimulation {
     }
 
     /**
-     * Runs one seed. Seeds 1 to 5 take one kind of bad donor each, and seed 6 all kinds in turn;
+     * Runs one seed. Seeds 1 to 6 take one kind of bad donor each, and seed 7 all kinds in turn;
      * then that repeats.
      *
      * @param donors the guests, without the colluders
-     * @param colluders further guests, who are false witnesses; half of them also serve wrongly
-     * @param trace receives a line for each quarantine and return
+     * @param colluders further guests, of whom a third are false witnesses, a third also serve
+     *     wrongly, and a third cheat
+     * @param replays false shows what replays change
+     * @param trace receives a line for each quarantine, return and suspension
      */
     public static Report run(
-            long seed, int donors, int colluders, double hours, Consumer<String> trace) {
+            long seed,
+            int donors,
+            int colluders,
+            double hours,
+            boolean replays,
+            Consumer<String> trace) {
         List<Kind> all =
                 Stream.of(Kind.values())
                         .filter(kind -> kind != Kind.HONEST && kind != Kind.COLLUDER)
@@ -167,6 +206,8 @@ public final class FaultyDonorSimulation {
         int number = Math.floorMod(seed - 1, all.size() + 1);
         List<Kind> kinds = number < all.size() ? List.of(all.get(number)) : all;
         FaultyDonorSimulation simulation = new FaultyDonorSimulation(seed, trace);
+        simulation.replaying = replays;
+        simulation.hostileCallers = colluders > 0;
         long endMillis = (long) (hours * HOUR);
         simulation.populate(donors, colluders, kinds, endMillis);
         simulation.run(donors, endMillis);
@@ -202,8 +243,8 @@ public final class FaultyDonorSimulation {
                                                 ? kinds.get(i % kinds.size())
                                                 : Kind.HONEST)
                                 .toList());
-        IntStream.range(0, colluders)
-                .forEach(i -> drawn.add(i % 2 == 0 ? Kind.COLLUDER : Kind.FALSE_WITNESS));
+        List<Kind> colluding = List.of(Kind.COLLUDER, Kind.FALSE_WITNESS, Kind.CHEAT);
+        IntStream.range(0, colluders).forEach(i -> drawn.add(colluding.get(i % colluding.size())));
         Collections.shuffle(drawn, random.generator());
         drawn.addAll(0, Collections.nCopies(MEMBERS, Kind.HONEST));
         for (Kind kind : drawn) {
@@ -231,7 +272,7 @@ public final class FaultyDonorSimulation {
             long faultAt =
                     kind == Kind.BREAKS || kind == Kind.OVERSTATES
                             ? random.between(0, endMillis)
-                            : 0;
+                            : kind == Kind.CHEAT ? random.between(0, endMillis / 2) : 0;
             donors.put(
                     id,
                     new CheckedDonor(
@@ -258,6 +299,12 @@ public final class FaultyDonorSimulation {
                             .formatted(now / 60_000, exclusion.workerId(), exclusion.reason()));
         } else if (command instanceof Command.ReadmitWorker(var workerId)) {
             trace.accept("%d min: %s returns".formatted(now / 60_000, workerId));
+        } else if (command instanceof Command.ReportResponse) {
+            WorkerStandings standings = liveness.standings(state);
+            donors.keySet().stream()
+                    .filter(id -> standings.suspension(id).isPresent() && suspended.add(id))
+                    .forEach(id ->
+                            trace.accept("%d min: %s is suspended".formatted(now / 60_000, id)));
         }
     }
 
@@ -297,39 +344,97 @@ public final class FaultyDonorSimulation {
     }
 
     private void membersRequest() {
-        List<CheckedDonor> route = serve(List.of());
+        List<CheckedDonor> route = serve(select(query(List.of())));
         if (!route.isEmpty() && route.stream().allMatch(donor -> donor.id.startsWith("member"))) {
             membersAnswered++;
+            sharedSessions +=
+                    route.stream().mapToInt(CheckedDonor::sessions).max().orElseThrow() - 1;
+            replays.schedule.onServed(size);
         } else if (!route.isEmpty() || membersAnswered > 0) {
             membersFailed++;
         }
     }
 
+    /**
+     * A hostile caller reports every response. It also continues a chat whose cached rows a
+     * colluder has spoiled, at one honest guest and the members.
+     */
     private void request() {
-        List<CheckedDonor> route = serve(List.of(WorkerStandings.ANYONE));
+        boolean hostile = hostileCallers && random.happens(HOSTILE_SHARE);
+        String caller = "caller-" + random.below(CALLERS);
+        RouteQuery query = query(List.of(WorkerStandings.ANYONE));
+        if (hostile && random.happens(0.5)) {
+            String victim =
+                    random.pick(
+                                    donors.values().stream()
+                                            .filter(donor -> donor.kind == Kind.HONEST)
+                                            .toList())
+                            .id;
+            query =
+                    query(List.of(WorkerStandings.MEMBERS, victim))
+                            .withSharedPrefix(List.of(PreferredStage.required(victim)));
+        }
+        Optional<Ticket> ticket = select(query);
+        List<CheckedDonor> route = serve(ticket);
         if (route.isEmpty()) {
             unanswered += answered > 0 ? 1 : 0;
             return;
         }
+        boolean altered = route.stream().anyMatch(CheckedDonor::servesWrongly);
         answered++;
-        wrong += route.stream().anyMatch(CheckedDonor::servesWrongly) ? 1 : 0;
+        wrong += altered ? 1 : 0;
+        WorkerStandings standings = liveness.standings(state);
+        List<String> guests =
+                route.stream()
+                        .map(donor -> donor.id)
+                        .filter(standings::isStranger)
+                        .map(standings::donor)
+                        .distinct()
+                        .toList();
+        boolean spoiled = SuspectRouter.mayUseCache(ticket.orElseThrow());
+        if (replaying) {
+            replays.onEnded(
+                            new ReplayVerdict.Guests(guests, List.of(), spoiled),
+                            altered || spoiled,
+                            caller,
+                            hostile,
+                            now)
+                    .ifPresent(this::apply);
+        }
+    }
+
+    private RouteQuery query(List<String> servedBy) {
+        return RouteQuery.newSession(manifest.id(), PROMPT_TOKENS + OUTPUT_TOKENS)
+                .withServedBy(servedBy);
+    }
+
+    private Optional<Ticket> select(RouteQuery query) {
+        if (!(routes.select(query) instanceof RouteResult.Found(var selected))) {
+            return Optional.empty();
+        }
+        Optional<SignedRoute> apart =
+                new SuspectRouter(replays.schedule, routes, state, liveness.standings(state))
+                        .isolate(query, selected, size);
+        apart.ifPresent(_ -> replays.schedule.refund(size));
+        return Optional.of(apart.orElse(selected).ticket().ticket());
     }
 
     /** Serves a request, and returns its workers; none if it has no route. */
-    private List<CheckedDonor> serve(List<String> servedBy) {
+    private List<CheckedDonor> serve(Optional<Ticket> route) {
         List<CheckedDonor> workers = new ArrayList<>();
-        RouteQuery query =
-                RouteQuery.newSession(manifest.id(), PROMPT_TOKENS + OUTPUT_TOKENS)
-                        .withServedBy(servedBy);
-        if (routes.select(query) instanceof RouteResult.Found(var route)) {
-            for (RouteStage stage : route.ticket().ticket().stages()) {
-                CheckedDonor donor = Objects.requireNonNull(donors.get(stage.workerId()));
-                donor.serve(stage.span(), PROMPT_TOKENS + OUTPUT_TOKENS, now + REQUEST_MILLIS);
-                workers.add(donor);
-            }
-            routes.release(route.ticket().ticket()); // the next reports count it
+        for (RouteStage stage : route.map(Ticket::stages).orElse(List.of())) {
+            CheckedDonor donor = Objects.requireNonNull(donors.get(stage.workerId()));
+            donor.serve(stage.span(), PROMPT_TOKENS + OUTPUT_TOKENS, now + REQUEST_MILLIS);
+            workers.add(donor);
         }
+        route.ifPresent(routes::release); // the next reports count it
         return workers;
+    }
+
+    private long countHonest(Set<String> ids) {
+        return ids.stream()
+                .filter(id -> Objects.requireNonNull(donors.get(id)).kind == Kind.HONEST)
+                .count();
     }
 
     private Report report(boolean colluders, String scenario) {
@@ -337,10 +442,7 @@ public final class FaultyDonorSimulation {
                 (answered + membersAnswered)
                         * (CheckedDonor.BATCHED_ROW_COST * PROMPT_TOKENS + OUTPUT_TOKENS)
                         * manifest.blockCount();
-        long honest =
-                quarantined.stream()
-                        .filter(id -> Objects.requireNonNull(donors.get(id)).kind == Kind.HONEST)
-                        .count();
+        long honest = countHonest(quarantined);
         return new Report(
                 scenario,
                 answered,
@@ -351,8 +453,15 @@ public final class FaultyDonorSimulation {
                 colluders,
                 quarantined.size() - honest,
                 honest,
+                suspended.size() - countHonest(suspended),
+                countHonest(suspended),
                 donors.values().stream().mapToDouble(donor -> donor.checkWork).sum()
                         / Math.max(1, requestWork),
+                CheckedDonor.BATCHED_ROW_COST
+                        * replays.rows()
+                        * manifest.blockCount()
+                        / Math.max(1, requestWork),
+                (double) sharedSessions / Math.max(1, membersAnswered),
                 donors.values().stream().mapToLong(donor -> donor.checkBytes).sum()
                         / donors.size());
     }
