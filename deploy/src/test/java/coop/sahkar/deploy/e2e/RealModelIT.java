@@ -119,6 +119,8 @@ class RealModelIT {
             Locator machines = page.locator(".stages .machine");
             String lost = machines.last().textContent();
             pool.node(lost).kill();
+            // The route is folded, and moves while the text grows.
+            page.locator("details:has(.failover) > summary").dispatchEvent("click");
             page.locator(".failover").first().waitFor();
             page.waitForCondition(() -> !machines.allTextContents().contains(lost));
             awaitMoreThan(page, page.locator(ANSWER).textContent().length());

@@ -601,15 +601,21 @@ class ReleasedDataIT {
 
     @Test
     void format21KeepsTheFindingsOfReplaysAndTheWithheldCredits() throws IOException {
-        PoolState stored = PoolBackup.read(Files.readAllBytes(Path.of("src/test/resources/released/21/backup")));
-        assertThat(stored.accounts().findByName("late").orElseThrow().suspension()).contains("replays");
+        PoolState stored =
+                PoolBackup.read(
+                        Files.readAllBytes(Path.of("src/test/resources/released/21/backup")));
+        assertThat(stored.accounts().findByName("late").orElseThrow().suspension())
+                .contains("replays");
         assertThat(stored.accounts().moderation().reports())
                 .map(Moderation.Report::category)
-                .containsOnly(Moderation.Report.Category.FAILED, Moderation.Report.Category.FAILED_ALONE);
-        assertThat(stored.ledger().earnings().values()).anyMatch(entry -> entry.withheldMicros() == 40_060);
+                .containsOnly(
+                        Moderation.Report.Category.FAILED, Moderation.Report.Category.FAILED_ALONE);
+        assertThat(stored.ledger().earnings().values())
+                .anyMatch(entry -> entry.withheldMicros() == 40_060);
         var _ = restore("21/backup");
 
-        withLog((address, _) -> assertThat(runAsOperator(address, "record", "verify")).contains("is valid"));
+        withLog((address, _) ->
+                assertThat(runAsOperator(address, "record", "verify")).contains("is valid"));
     }
 
     @Test
