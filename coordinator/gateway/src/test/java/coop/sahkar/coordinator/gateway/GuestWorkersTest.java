@@ -136,6 +136,7 @@ class GuestWorkersTest {
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel(ScriptedPool.NAME);
         request.getChatBuilder().addMessagesBuilder().setRole("user").setContent("Hi");
 
+        request.getSamplingBuilder().setTemperature(1); // so that no replay reaches the member
         assertThat(fixture.generate(request).getFirst().getStarted().getGuestWorkers()).isTrue();
         request.getChatBuilder().addToolsBuilder().setName("sh");
         assertThat(fixture.generate(request).getFirst().getStarted().getGuestWorkers()).isFalse();
