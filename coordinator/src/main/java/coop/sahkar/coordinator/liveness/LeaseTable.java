@@ -60,6 +60,9 @@ public final class LeaseTable {
         /** The models that it last served; unlike the shards, kept once it leaves or is lost. */
         List<String> servedModels = List.of();
 
+        /** When its external engine last stopped serving models. */
+        @Nullable Absence engineStop;
+
         List<HeldShard> onDisk = List.of();
         List<ShardStatus> prefetches = List.of();
         long diskBytes;
@@ -190,6 +193,7 @@ public final class LeaseTable {
             lease.servedModels = servedShards(shards).stream().map(ServedShard::modelId).toList();
         }
         if (!lease.shards.equals(shards)) {
+            recordEngineStop(workerId, lease, shards, nowMillis);
             changed |= !servedShards(lease.shards).equals(servedShards(shards));
             setShards(workerId, lease, List.copyOf(shards));
         }
@@ -198,6 +202,23 @@ public final class LeaseTable {
         lease.awaitsReport = false;
         lease.reservations.onReport(shards, nowMillis);
         return changed || lease.leaving;
+    }
+
+    private static void recordEngineStop(
+            String workerId, Lease lease, List<ShardStatus> reported, long nowMillis) {
+        List<String> lost = new ArrayList<>(engineModels(lease.shards));
+        lost.removeAll(engineModels(reported));
+        if (!lost.isEmpty()) {
+            lease.engineStop =
+                    new Absence(workerId, nowMillis, Absence.Cause.STOP, List.copyOf(lost));
+        }
+    }
+
+    private static List<String> engineModels(List<ShardStatus> shards) {
+        return shards.stream()
+                .filter(shard -> shard.isEngine() && shard.serving())
+                .map(ShardStatus::modelId)
+                .toList();
     }
 
     /** Records a worker's disk capacity for shards; 0 if it reported none. */
@@ -413,7 +434,9 @@ public final class LeaseTable {
             SILENCE,
             /** Its connection was closed without notice. */
             CRASH,
-            /** It announced that it stops, which it also does for a restart. */
+            /**
+             * It announced that it or its external engine stops, which it also does for a restart.
+             */
             STOP
         }
     }
@@ -434,6 +457,8 @@ public final class LeaseTable {
                                         ? Absence.Cause.SILENCE
                                         : Absence.Cause.CRASH;
                 absences.add(new Absence(id, lease.lastHeardMillis, cause, lease.servedModels));
+            } else if (lease.engineStop != null && !lease.donor.paused()) {
+                absences.add(lease.engineStop);
             }
         });
         absences.sort(Comparator.comparing(Absence::workerId));

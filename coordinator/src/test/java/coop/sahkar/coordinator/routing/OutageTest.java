@@ -181,6 +181,43 @@ class OutageTest {
     }
 
     @Test
+    void everyRequestWaitsForAnExternalEngineToRestart() {
+        ShardStatus engine =
+                new ShardStatus(
+                        model.id(),
+                        SPAN,
+                        Phase.SERVING,
+                        0,
+                        0,
+                        "",
+                        512,
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        TokenTimings.UNKNOWN,
+                        new ShardStatus.RepairStats(0, 0, 0),
+                        new ShardStatus.PrefixCacheStats(0, 0, 0),
+                        ShardStatus.Draft.NONE,
+                        ShardStatus.Projector.NONE,
+                        null,
+                        ShardStatus.TurnCounts.NONE,
+                        null,
+                        ShardStatus.Flex.NONE,
+                        new ShardStatus.Engine("Ollama", false, 1));
+        leases.onReport("a", stream, 1, List.of(engine), now);
+        leases.onReport("a", stream, 1, List.of(), now);
+
+        now = AbsentWorkers.RESTART_MILLIS + AbsentWorkers.RETURN_MILLIS - 1;
+        leases.onReport("a", stream, 1, List.of(), now);
+        assertOutlook(SHORT, RouteOutlook.RESTARTING);
+
+        now++;
+        assertWaits(LONG, false);
+    }
+
+    @Test
     void aPausedWorkerIsNotAwaited() {
         leases.updateDonor("a", stream, donor -> donor.withPause(true, 0, false));
         leases.onLeaving("a", stream);
