@@ -149,6 +149,10 @@ final class PageHtml {
                 %s
                 <button class="primary">Save limits</button>
                 </form>
+                <h2>Checks</h2>
+                <p>The pool tests this machine with random inputs. If your account is a guest,
+                members' machines also recompute a sample of its responses; most are not checked.
+                Altered responses suspend the account, and rounding does not.</p>
                 </main>
                 """
                         .formatted(
