@@ -3,10 +3,11 @@ package coop.sahkar.coordinator.replay;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.Moderation.Report.Category;
 import java.util.Comparator;
+import java.util.EnumMap;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.SequencedMap;
 import java.util.random.RandomGenerator;
 
@@ -15,9 +16,9 @@ import java.util.random.RandomGenerator;
  * thread-safe.
  *
  * <p>A random sample is always replayed, so that neither callers nor new accounts can exhaust it.
- * The rest of the budget goes first to suspects, then to users' reports, and then to the donors
- * with the fewest passes. A failure makes its donors suspects, and starts their count of passes
- * again.
+ * The rest of the budget is shared by three accounts. A replay of any size may overdraw an account
+ * that is in credit, so a long prompt is checked too, and delays only replays of its own kind. A
+ * failure makes its donors suspects, and starts their count of passes again.
  *
  * <p>Compute is counted in batched rows. A replay costs one for each token.
  */
@@ -26,16 +27,13 @@ public final class ReplaySchedule {
     public static final int FIRST_RESPONSES = 20;
 
     /** The share of the later ones. */
-    public static final double SAMPLE_SHARE = 0.02;
+    private static final double SAMPLE_SHARE = 0.02;
 
     /** The budget grows by this share of all responses' compute. */
     private static final double BUDGET_SHARE = 0.025;
 
-    private static final long INITIAL_BUDGET_ROWS = 32_768;
-    private static final long MAX_BUDGET_ROWS = 4 * INITIAL_BUDGET_ROWS;
-
-    /** What only suspects may use. Each pass of a donor adds a twentieth of that for its next. */
-    private static final long RESERVED_ROWS = INITIAL_BUDGET_ROWS / 4;
+    /** Each pass of a donor leaves this much more of their account to donors with fewer. */
+    private static final int RESERVED_ROWS_PER_PASS = 200;
 
     private static final int ROWS_PER_GENERATED_TOKEN = 4;
 
@@ -49,7 +47,7 @@ public final class ReplaySchedule {
     private final RandomGenerator random;
 
     /** By model and by donor, least recently changed first. */
-    private final SequencedMap<String, Double> budgets = new LinkedHashMap<>();
+    private final SequencedMap<String, Map<Account, Double>> budgets = new LinkedHashMap<>();
 
     private final SequencedMap<String, Standing> standings = new LinkedHashMap<>();
 
@@ -70,74 +68,100 @@ public final class ReplaySchedule {
         }
     }
 
-    /** The passes count since the last failure. */
-    private record Standing(int passes, int failures) {
-        static final Standing NEW = new Standing(0, 0);
+    /** A part of a model's budget. It starts full. */
+    private enum Account {
+        LONE_FAILURES(8_192),
+        REPORTS(8_192),
+        FIRST_RESPONSES(16_384);
+
+        final int maxRows;
+
+        Account(int maxRows) {
+            this.maxRows = maxRows;
+        }
+    }
+
+    /** What a replay has taken from the budget. */
+    @FunctionalInterface
+    public interface Charge {
+        /** Returns it, because the replay did not start. Call it at most once. */
+        void refund();
+    }
+
+    /**
+     * The passes count since the last failure.
+     *
+     * @param alone whether nothing but this donor explains one of its failures
+     */
+    private record Standing(int passes, int failures, boolean alone) {
+        static final Standing NEW = new Standing(0, 0, false);
 
         boolean isSuspect() {
             return failures > 0 && passes < PASSES_TO_CLEAR;
         }
+
+        /** A conviction takes three replays, which other suspects must not prevent. */
+        List<Account> accounts() {
+            if (!isSuspect()) {
+                return passes < FIRST_RESPONSES ? List.of(Account.FIRST_RESPONSES) : List.of();
+            }
+            return alone
+                    ? List.of(Account.values())
+                    : List.of(Account.FIRST_RESPONSES, Account.REPORTS);
+        }
+
+        int reservedRows() {
+            return isSuspect() ? 0 : RESERVED_ROWS_PER_PASS * (1 + passes);
+        }
     }
+
+    /** Those whose replay is the most urgent come first. */
+    private static final Comparator<Standing> URGENCY =
+            Comparator.comparing((Standing standing) -> !standing.isSuspect())
+                    .thenComparing(standing -> !(standing.isSuspect() && standing.alone()))
+                    .thenComparingInt(Standing::passes)
+                    .thenComparingInt(standing -> -standing.failures());
 
     /** Creates a schedule. Workers must not be able to predict its random numbers. */
     public ReplaySchedule(RandomGenerator random) {
         this.random = random;
     }
 
-    /** Adds a response of any workers to the budget. */
+    /** Adds a response that cannot be replayed to the budget. */
     public synchronized void onServed(Size size) {
-        add(size.model(), BUDGET_SHARE * size.servedRows());
+        earn(size.model(), BUDGET_SHARE * size.servedRows());
     }
 
-    /** Charges for the replay of these guests' response and returns true, if it is due. */
-    public synchronized boolean select(List<String> donors, Size size) {
+    /** Adds these guests' response to the budget, and charges for its replay if that is due. */
+    public synchronized Optional<Charge> select(List<String> donors, Size size) {
         // A replay of a cached chat costs more than its response did, so it is rarer.
         double share = SAMPLE_SHARE * Math.min(1, size.servedRows() / size.replayRows());
+        // Each response pays the sample's expected cost, so a long sampled one leaves no debt.
+        earn(size.model(), BUDGET_SHARE * size.servedRows() - share * size.replayRows());
         if (random.nextDouble() < share) {
-            add(size.model(), -size.replayRows());
-            return true;
+            return Optional.of(() -> {});
         }
-        OptionalLong reserve =
-                donors.stream()
-                        .map(this::standing)
-                        .filter(standing -> standing.passes() < FIRST_RESPONSES)
-                        .mapToLong(ReplaySchedule::keptFrom)
-                        .min();
-        return reserve.isPresent() && spend(size, reserve.getAsLong());
-    }
-
-    /** The part of the budget that replays of such a donor must leave. */
-    private static long keptFrom(Standing standing) {
-        return standing.isSuspect()
-                ? 0
-                : RESERVED_ROWS + RESERVED_ROWS * (1 + standing.passes()) / FIRST_RESPONSES;
+        return donors.stream()
+                .map(this::standing)
+                .min(URGENCY)
+                .flatMap(first -> charge(first.accounts(), first.reservedRows(), size));
     }
 
     /** Charges for the replay of a response that its caller has reported, if the budget allows. */
-    public synchronized boolean selectReported(Size size) {
-        return spend(size, RESERVED_ROWS);
+    public synchronized Optional<Charge> selectReported(Size size) {
+        return charge(List.of(Account.REPORTS), 0, size);
     }
 
-    /** Returns the most suspect of these donors, if one is and the budget allows a replay. */
-    public synchronized Optional<String> suspect(List<String> donors, Size size) {
+    /** Returns the most suspect of these donors, if one is. */
+    public synchronized Optional<String> suspect(List<String> donors) {
         return donors.stream()
                 .filter(donor -> standing(donor).isSuspect())
-                .filter(_ -> budget(size.model()) >= size.replayRows())
-                .min(
-                        Comparator.comparing(
-                                this::standing,
-                                Comparator.comparingInt(Standing::passes)
-                                        .thenComparingInt(standing -> -standing.failures())));
+                .min(Comparator.comparing(this::standing, URGENCY));
     }
 
-    /** Sets aside the cost of a replay, until {@link #refund}. */
-    public synchronized void reserve(Size size) {
-        add(size.model(), -size.replayRows());
-    }
-
-    /** Returns the cost of a replay that did not start. */
-    public synchronized void refund(Size size) {
-        add(size.model(), size.replayRows());
+    /** Sets aside the cost of a replay of a suspect's next response, if the budget allows. */
+    public synchronized Optional<Charge> reserve(String suspect, Size size) {
+        return charge(standing(suspect).accounts(), 0, size);
     }
 
     /** A dispute is neither a pass nor a failure. */
@@ -147,12 +171,17 @@ public final class ReplaySchedule {
         }
         for (String donor : verdict.donors()) {
             Standing old = standing(donor);
+            boolean alone =
+                    (old.isSuspect() && old.alone())
+                            || verdict.finding().equals(Optional.of(Category.FAILED_ALONE));
             standings.putLast(
                     donor,
                     verdict.finding().isPresent()
-                            ? new Standing(0, old.failures() + 1)
+                            ? new Standing(0, old.failures() + 1, alone)
                             : new Standing(
-                                    Math.min(FIRST_RESPONSES, old.passes() + 1), old.failures()));
+                                    Math.min(FIRST_RESPONSES, old.passes() + 1),
+                                    old.failures(),
+                                    alone));
             if (standings.size() > Transition.MAX_WORKERS) {
                 standings.pollFirstEntry();
             }
@@ -163,22 +192,45 @@ public final class ReplaySchedule {
         return standings.getOrDefault(donor, Standing.NEW);
     }
 
-    private double budget(String model) {
-        return budgets.getOrDefault(model, (double) INITIAL_BUDGET_ROWS);
-    }
-
-    private boolean spend(Size size, long reserve) {
-        boolean affordable = budget(size.model()) - size.replayRows() >= reserve;
-        if (affordable) {
-            add(size.model(), -size.replayRows());
+    private Map<Account, Double> budget(String model) {
+        Map<Account, Double> budget = budgets.get(model);
+        if (budget == null) {
+            budget = new EnumMap<>(Account.class);
+            for (Account account : Account.values()) {
+                budget.put(account, (double) account.maxRows);
+            }
         }
-        return affordable;
-    }
-
-    private void add(String model, double rows) {
-        budgets.putLast(model, Math.min(MAX_BUDGET_ROWS, budget(model) + rows));
+        budgets.putLast(model, budget);
         if (budgets.size() > Transition.MAX_MODELS) {
             budgets.pollFirstEntry();
         }
+        return budget;
+    }
+
+    /** Charges the first of these accounts that has more than the reserved rows. */
+    private Optional<Charge> charge(List<Account> accounts, int reservedRows, Size size) {
+        Map<Account, Double> budget = budget(size.model());
+        for (Account account : accounts) {
+            if (budget.getOrDefault(account, 0.0) > reservedRows) {
+                add(budget, account, -size.replayRows());
+                return Optional.of(() -> add(budget, account, size.replayRows()));
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** The accounts that are not full get equal parts. */
+    private void earn(String model, double rows) {
+        Map<Account, Double> budget = budget(model);
+        List<Account> open =
+                budget.entrySet().stream()
+                        .filter(entry -> entry.getValue() < entry.getKey().maxRows)
+                        .map(Map.Entry::getKey)
+                        .toList();
+        open.forEach(account -> add(budget, account, rows / open.size()));
+    }
+
+    private synchronized void add(Map<Account, Double> budget, Account account, double rows) {
+        budget.merge(account, rows, (old, added) -> Math.min(account.maxRows, old + added));
     }
 }

@@ -22,9 +22,16 @@ public record ReplayVerdict(Optional<Category> finding, List<String> donors) {
      * What the heads of a generation reported.
      *
      * @param format the tool call syntax and reasoning delimiters, by which the text is parsed
+     * @param stopped whether it ended by a stop token or string, and not at a limit or by an error
      * @param releases the heads' releases of Sahkar and llama.cpp
      */
-    public record Output(int promptTokens, String format, String text, Set<String> releases) {}
+    public record Output(
+            int promptTokens,
+            int completionTokens,
+            String format,
+            String text,
+            boolean stopped,
+            Set<String> releases) {}
 
     /**
      * The guests who took part in a response, by donor.
@@ -39,10 +46,10 @@ public record ReplayVerdict(Optional<Category> finding, List<String> donors) {
             Guests guests, Output served, Output replayed, List<Float> margins) {
         boolean sameRelease =
                 served.releases().size() == 1 && served.releases().equals(replayed.releases());
-        // The replay also has the text that a head held back when its client left.
+
         if (served.promptTokens() != replayed.promptTokens()
                 || !served.format().equals(replayed.format())
-                || !replayed.text().startsWith(served.text())) {
+                || hasOtherText(served, replayed)) {
             return sameRelease
                     ? failure(guests.heads(), true)
                     : new ReplayVerdict(Optional.of(Category.DISPUTED), guests.heads());
@@ -54,6 +61,15 @@ public record ReplayVerdict(Optional<Category> finding, List<String> donors) {
         return new ReplayVerdict(
                 Optional.of(Category.DISPUTED).filter(_ -> score >= Margins.DISPUTED_SCORE),
                 guests.all());
+    }
+
+    private static boolean hasOtherText(Output served, Output replayed) {
+        if (!replayed.stopped() && replayed.completionTokens() < served.completionTokens()) {
+            return false; // the members' route has a shorter context
+        }
+        // The replay also has the text that a head held back when its client left.
+        return !replayed.text().startsWith(served.text())
+                || (served.stopped() && !replayed.stopped());
     }
 
     private static ReplayVerdict failure(List<String> donors, boolean attributable) {

@@ -27,29 +27,33 @@ public record SuspectRouter(
         return first.epoch() > 1;
     }
 
+    /** A route for a suspect, and the reserved cost of its response's replay. */
+    public record Isolated(SignedRoute route, ReplaySchedule.Charge reserved) {}
+
     /**
-     * Replaces the first route of a request, if that has a suspect who can be routed apart. The old
-     * route is then released, and the schedule holds a reservation of {@code size}.
+     * Replaces the first route of a request, if that has a suspect who can be routed apart, and the
+     * budget allows a replay. The old route is then released.
      */
-    public Optional<SignedRoute> isolate(
+    public Optional<Isolated> isolate(
             RouteQuery query, SignedRoute selected, ReplaySchedule.Size size) {
         Ticket ticket = selected.ticket().ticket();
         List<String> donors = guestWorkers(ticket).map(standings::donor).distinct().toList();
-        Optional<String> suspect = schedule.suspect(donors, size);
+        Optional<String> suspect = schedule.suspect(donors);
         if (suspect.isEmpty() || (donors.size() == 1 && !mayUseCache(ticket))) {
             return Optional.empty();
         }
-        if (!(routes.select(apart(query, selected, suspect.get()))
-                instanceof RouteResult.Found(var route))) {
-            return Optional.empty();
-        }
-        if (guestWorkers(route.ticket().ticket()).findAny().isEmpty()) {
+        Optional<ReplaySchedule.Charge> reserved = schedule.reserve(suspect.get(), size);
+        if (reserved.isPresent()
+                && routes.select(apart(query, selected, suspect.get()))
+                        instanceof RouteResult.Found(var route)) {
+            if (guestWorkers(route.ticket().ticket()).findAny().isPresent()) {
+                routes.release(ticket);
+                return Optional.of(new Isolated(route, reserved.get()));
+            }
             routes.release(route.ticket().ticket()); // its layers do not line up with the members'
-            return Optional.empty();
         }
-        routes.release(ticket);
-        schedule.reserve(size);
-        return Optional.of(route);
+        reserved.ifPresent(ReplaySchedule.Charge::refund);
+        return Optional.empty();
     }
 
     private Stream<String> guestWorkers(Ticket ticket) {

@@ -112,8 +112,13 @@ public final class WorkerStandings {
         if (allowsAll(servedBy)) {
             return true;
         }
-        return ((servedBy.isEmpty() || servedBy.contains(MEMBERS)) && !isStranger(workerId))
+        return (allowsAllMembers(servedBy) && !isStranger(workerId))
                 || account(workerId).filter(owner -> servedBy.contains(owner.name())).isPresent();
+    }
+
+    /** True if a {@code served_by} list lets the workers of all members serve. */
+    public static boolean allowsAllMembers(List<String> servedBy) {
+        return servedBy.isEmpty() || servedBy.contains(MEMBERS) || servedBy.contains(ANYONE);
     }
 
     /** True if a {@code served_by} list can match a stranger. */

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.replay;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.replay.ReplaySchedule.Charge;
 import coop.sahkar.coordinator.replay.ReplaySchedule.Size;
 import coop.sahkar.governance.Moderation.Report.Category;
 import java.util.List;
@@ -9,15 +10,18 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ReplayScheduleTest {
     private static final Size CHAT = new Size("m", 200, 0, 300);
+    private static final Size AGENT = new Size("m", 100_000, 0.99, 100);
+
     private final ReplaySchedule schedule = new ReplaySchedule(new Random(1));
 
     /** Serves a response, which passes if it is replayed. */
     private boolean serve(String donor, Size size) {
-        schedule.onServed(size);
-        boolean selected = schedule.select(List.of(donor), size);
+        boolean selected = schedule.select(List.of(donor), size).isPresent();
         if (selected) {
             schedule.onVerdict(new ReplayVerdict(Optional.empty(), List.of(donor)));
         }
@@ -44,7 +48,7 @@ class ReplayScheduleTest {
     @Test
     void nineteenInTwentyLateCheatsMeetAReplayWithin149ResponsesEvenWithoutABudget() {
         replays(ReplaySchedule.FIRST_RESPONSES, "a");
-        schedule.reserve(new Size("m", Integer.MAX_VALUE, 0, 0));
+        assertThat(schedule.reserve("new", new Size("m", Integer.MAX_VALUE, 0, 0))).isPresent();
 
         long met = IntStream.range(0, 2_000).filter(_ -> replays(149, "a") > 0).count();
 
@@ -56,11 +60,11 @@ class ReplayScheduleTest {
         Random random = new Random(2);
         double served = 0;
         double replayed = 0;
-        for (int i = 0; i < 100_000; i++) {
-            Size size = random.nextBoolean() ? CHAT : new Size("m", 100_000, 0.99, 100);
+        for (int i = 0; i < 1_000_000; i++) {
+            Size size = random.nextBoolean() ? CHAT : AGENT;
             served += size.servedRows();
             replayed +=
-                    serve("guest-" + i, size) || schedule.selectReported(size)
+                    serve("guest-" + i, size) || schedule.selectReported(size).isPresent()
                             ? size.replayRows()
                             : 0;
         }
@@ -69,16 +73,61 @@ class ReplayScheduleTest {
     }
 
     @Test
-    void suspectsHaveABudgetWhenOthersHaveNone() {
-        while (schedule.selectReported(CHAT)) {
-            assertThat(schedule.suspect(List.of("a"), CHAT)).isEmpty();
-        }
+    void theMostSuspectDonorIsReplayedUntilItHasPassedThreeTimes() {
+        assertThat(schedule.suspect(List.of("a"))).isEmpty();
         fail("a", "b");
         fail("b");
+        assertThat(schedule.suspect(List.of("a", "b", "c"))).contains("b");
 
-        assertThat(schedule.suspect(List.of("a", "b", "c"), CHAT)).contains("b");
         assertThat(replays(3, "b")).isEqualTo(3);
-        assertThat(schedule.suspect(List.of("a", "b", "c"), CHAT)).contains("a");
-        assertThat(schedule.suspect(List.of("b"), CHAT)).isEmpty();
+        assertThat(schedule.suspect(List.of("a", "b", "c"))).contains("a");
+        assertThat(schedule.suspect(List.of("b"))).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {200, 10_000, 100_000, 1_000_000})
+    void aNewPoolCanConvictACheatWhateverThePromptsLength(int promptTokens) {
+        for (int i = 0; i < 3; i++) {
+            assertThat(schedule.select(List.of("a"), new Size("m", promptTokens, 0, 100)))
+                    .isPresent();
+            failAlone("a");
+        }
+    }
+
+    @Test
+    void aLongReportedChatDelaysOnlyOtherReports() {
+        Charge reported = schedule.selectReported(AGENT).orElseThrow();
+
+        assertThat(schedule.selectReported(CHAT)).isEmpty();
+        assertThat(replays(20, "a")).isEqualTo(20);
+        reported.refund();
+        assertThat(schedule.selectReported(CHAT)).isPresent();
+    }
+
+    @Test
+    void aLongSampledResponseDelaysNoOtherReplay() {
+        for (int i = 0; i < ReplaySchedule.FIRST_RESPONSES; i++) {
+            schedule.onVerdict(new ReplayVerdict(Optional.empty(), List.of("a")));
+        }
+        Size uncached = new Size("m", 100_000, 0, 100);
+        assertThat(IntStream.range(0, 1_000).anyMatch(_ -> serve("a", uncached))).isTrue();
+
+        assertThat(schedule.selectReported(CHAT)).isPresent();
+        assertThat(replays(20, "b")).isEqualTo(20);
+    }
+
+    @Test
+    void sharedFailuresLeaveABudgetForALoneOne() {
+        fail("a", "b");
+        failAlone("c");
+        assertThat(IntStream.range(0, 3).filter(_ -> schedule.reserve("a", AGENT).isPresent()))
+                .hasSize(2);
+
+        assertThat(schedule.suspect(List.of("a", "c"))).contains("c");
+        assertThat(schedule.reserve("c", AGENT)).isPresent();
+    }
+
+    private void failAlone(String donor) {
+        schedule.onVerdict(new ReplayVerdict(Optional.of(Category.FAILED_ALONE), List.of(donor)));
     }
 }

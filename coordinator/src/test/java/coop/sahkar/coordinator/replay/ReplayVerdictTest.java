@@ -20,7 +20,7 @@ class ReplayVerdictTest {
     private static final List<Float> JUNK = Collections.nCopies(10, Margins.MAX);
 
     private static Output text(String text) {
-        return new Output(7, "", text, Set.of("new"));
+        return new Output(7, 2, "", text, true, Set.of("new"));
     }
 
     private static ReplayVerdict found(Category category, String... donors) {
@@ -52,7 +52,7 @@ class ReplayVerdictTest {
 
     @Test
     void otherGuestsCachesAndReleasesCanExplainAFailure() {
-        Output older = new Output(7, "", "Hello", Set.of("old"));
+        Output older = new Output(7, 2, "", "Hello", true, Set.of("old"));
 
         assertThat(ReplayVerdict.of(TWO, HELLO, HELLO, JUNK))
                 .isEqualTo(found(Category.FAILED, "a", "b"));
@@ -74,8 +74,8 @@ class ReplayVerdictTest {
         assertThat(
                         List.of(
                                 text("Hello. Buy now!"),
-                                new Output(30, "", "Hello", Set.of("new")),
-                                new Output(7, "other tags", "Hello", Set.of("new"))))
+                                new Output(30, 2, "", "Hello", true, Set.of("new")),
+                                new Output(7, 2, "other tags", "Hello", true, Set.of("new"))))
                 .allSatisfy(served -> {
                     assertThat(ReplayVerdict.of(TWO, served, HELLO, List.of()))
                             .isEqualTo(found(Category.FAILED_ALONE, "a"));
@@ -88,6 +88,22 @@ class ReplayVerdictTest {
                                             .donors())
                             .isEmpty();
                 });
+    }
+
+    @Test
+    void aHeadMustNotEndAResponseThatTheModelContinues() {
+        Output cutOff = new Output(7, 2, "", "Hello", false, Set.of("new"));
+        assertThat(ReplayVerdict.of(TWO, HELLO, cutOff, List.of()))
+                .isEqualTo(found(Category.FAILED_ALONE, "a"));
+        assertThat(ReplayVerdict.of(TWO, cutOff, HELLO, List.of()).finding()).isEmpty();
+    }
+
+    @Test
+    void aReplayThatTheMembersContextCutsShortShowsOnlyItsMargins() {
+        Output cutShort = new Output(7, 1, "", "He", false, Set.of("new"));
+        assertThat(ReplayVerdict.of(ALONE, HELLO, cutShort, List.of()).finding()).isEmpty();
+        assertThat(ReplayVerdict.of(ALONE, HELLO, cutShort, JUNK))
+                .isEqualTo(found(Category.FAILED_ALONE, "a"));
     }
 
     @Test

@@ -229,7 +229,13 @@ class GuestRoutingTest {
         assertThat(router.isolate(query, shared, size)).isEmpty();
 
         pool.serve("m-tail", BACK);
-        assertThat(router.isolate(query, shared, size).orElseThrow().ticket().ticket().stages())
+        assertThat(
+                        router.isolate(query, shared, size)
+                                .orElseThrow()
+                                .route()
+                                .ticket()
+                                .ticket()
+                                .stages())
                 .map(RouteStage::workerId)
                 .containsExactly("g-head", "m-tail");
     }

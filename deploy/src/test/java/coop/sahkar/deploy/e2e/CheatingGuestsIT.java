@@ -80,6 +80,12 @@ class CheatingGuestsIT {
     /** A sample of 2 % misses this many responses once in 600 million runs. */
     private static final int MAX_UNSAMPLED = 1_000;
 
+    private static final String AT_THE_LIMIT = "\"max_tokens\":12,\"min_tokens\":12";
+
+    /** A response also ends by a stop string, or by the model's own end token. */
+    private static final List<String> ENDINGS =
+            List.of(AT_THE_LIMIT, "\"stop\":[\"e\"]", "\"max_tokens\":200");
+
     private final List<AutoCloseable> resources = new ArrayList<>();
     private final List<String> keys = new ArrayList<>();
     private final SortedMap<String, List<Span>> spans = new TreeMap<>();
@@ -250,7 +256,7 @@ class CheatingGuestsIT {
         while (account(guest).suspension().isEmpty()) {
             assertThat(++responses).as("%s: %s", guest, reports()).isLessThanOrEqualTo(25);
             long before = findings(guest);
-            chat(allowed, guest);
+            chat(allowed, guest, AT_THE_LIMIT);
             // A replay waits while the members' stages serve further requests.
             await("the response's finding")
                     .until(() ->
@@ -260,7 +266,7 @@ class CheatingGuestsIT {
 
         assertThat(coordinator.standings().quarantine(guest)).isEmpty();
         assertThat(balance(guest)).isZero();
-        await().until(() -> !post(guest).contains(guest));
+        await().until(() -> !post(guest, AT_THE_LIMIT).contains(guest));
         assertThat(account(HONEST).suspension()).isEmpty();
         assertThat(run("people", "reports")).contains(guest + " (guest) (suspended)");
         assertThat(run("record", "verify")).contains("is valid");
@@ -269,7 +275,7 @@ class CheatingGuestsIT {
     @Test
     void honestResponsesPassAndALaterCheatIsSampled() throws Exception {
         for (int i = 0; i < 30; i++) {
-            chat(LATE, LATE);
+            chat(LATE, LATE, ENDINGS.get(i % ENDINGS.size()));
         }
         await("its credits").until(() -> balance(LATE) > 0);
         assertThat(findings(LATE)).isZero();
@@ -278,27 +284,28 @@ class CheatingGuestsIT {
         int responses = 0;
         while (account(LATE).suspension().isEmpty()) {
             assertThat(++responses).isLessThanOrEqualTo(MAX_UNSAMPLED + 25);
-            chat(LATE, LATE);
+            chat(LATE, LATE, AT_THE_LIMIT);
         }
         System.out.printf("%s: suspended after %d altered responses%n", LATE, responses);
         assertThat(balance(LATE)).isZero();
     }
 
     /** Asks until a guest has served a response, or is suspended. */
-    private void chat(String allowed, String guest) {
+    private void chat(String allowed, String guest, String ending) {
         await().pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(1))
                 .until(() ->
-                        post(allowed).contains(guest) || !account(guest).suspension().isEmpty());
+                        post(allowed, ending).contains(guest)
+                                || !account(guest).suspension().isEmpty());
     }
 
     /** Sends a request that these guests and the members may serve, and returns its route. */
-    private String post(String guests) throws Exception {
+    private String post(String guests, String ending) throws Exception {
         String body =
                 """
-                {"messages":[{"role":"user","content":"Tell me story number %d."}],"max_tokens":12,"min_tokens":12}\
+                {"messages":[{"role":"user","content":"Tell me story number %d."}],%s}\
                 """
-                        .formatted(requests);
+                        .formatted(requests, ending);
         HttpResponse<String> response =
                 http.send(
                         HttpRequest.newBuilder(

@@ -51,6 +51,7 @@ public final class HeadGeneration {
     private final int promptLength;
     private final int deliveredEnd;
     private final StopTokens stopTokens;
+    private final boolean reportsMargins;
     private final int maxTokens;
 
     private final boolean standby;
@@ -132,6 +133,7 @@ public final class HeadGeneration {
         this.deliveredEnd = promptLength + start.deliveredTokens();
         this.known = promptLength + start.committed().length;
         this.stopTokens = StopTokens.of(start, vocabulary);
+        this.reportsMargins = start.sampling().forced().margins();
         this.tokens = Arrays.copyOf(start.allTokens(), known + 1);
         this.maxTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
 
@@ -562,6 +564,10 @@ public final class HeadGeneration {
         }
         int[] tokenArray = {token};
         if (stopTokens.stopsAt(position, token, assembler.phases().stopPhase())) {
+            if (reportsMargins) { // a stop token has no logprobs otherwise
+                flushDeltas();
+                sink.onLogprobs(sampled.logprobs());
+            }
             finish(position, tokenArray, "", false);
             return;
         }

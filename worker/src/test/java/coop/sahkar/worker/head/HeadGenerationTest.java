@@ -9,14 +9,20 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.ring.SamplingAdapter;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.Routes;
+import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
+import coop.sahkar.worker.stage.TokenLogprob;
 import coop.sahkar.worker.warmup.LetterVocabulary;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class HeadGenerationTest {
     private static final SealedTicket TICKET = Routes.ticket(1, 1, Routes.even(3), 30);
@@ -129,6 +135,49 @@ class HeadGenerationTest {
         onToken(generation, 10, 4, 0);
         generation.flushDeltas();
         assertThat(sink.tokens).containsExactly(3);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void onlyAReplayReportsTheLogprobsOfItsEnd(boolean margins) {
+        List<TokenLogprob> reported = new ArrayList<>();
+        RecordingSink logprobs =
+                new RecordingSink() {
+                    @Override
+                    public void onLogprobs(List<TokenLogprob> entries) {
+                        reported.addAll(entries);
+                    }
+                };
+        Sampling sampling =
+                Sampling.builder()
+                        .forced(
+                                new Sampling.Forced(
+                                        PROMPT.length, margins ? List.of(0) : List.of(), margins))
+                        .build();
+        TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
+        GenerationStart start =
+                GenerationStartFixture.of(TICKET, sampling, PROMPT, NONE, 5, text, logprobs, 1, 0);
+        HeadGeneration generation =
+                new HeadGeneration(start, new LetterVocabulary(), STALL_MILLIS, 1, micros(0));
+        generation.begin();
+        feedAll(generation);
+        List<TokenLogprob> end = List.of(new TokenLogprob(0, -20, 8));
+
+        generation.onToken(
+                new StageMessage.Token(
+                        TICKET.ticket().session(),
+                        1,
+                        PROMPT.length,
+                        0,
+                        end,
+                        List.of(),
+                        0,
+                        StageMessage.Draft.NONE,
+                        MtpDrafts.NONE),
+                0);
+
+        assertThat(generation.isDone()).isTrue();
+        assertThat(reported).isEqualTo(margins ? end : List.of());
     }
 
     @Test

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.replay.ReplaySchedule;
 import coop.sahkar.governance.Moderation.Report;
+import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
 import java.util.List;
@@ -12,6 +13,8 @@ import java.util.Map;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
 /** An open pool that prefers a guest's worker. A scripted token is the same for any text. */
@@ -82,6 +85,29 @@ class ReplayTest {
         assertThat(donor.path("categories")).hasToString("{\"wrong\":0,\"harmful\":0,\"spam\":1}");
         assertThat(donor.path("replays"))
                 .hasToString("{\"disputed\":0,\"failed\":0,\"failed_alone\":1}");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    void aHeadThatStopsEarlyFails(int tokens) {
+        guests.setScript(ending(FinishReason.FINISH_REASON_STOP, tokens));
+        members.setScript(ending(FinishReason.FINISH_REASON_LENGTH, tokens));
+
+        chat(GREEDY);
+
+        assertThat(await().until(this::reports, all -> !all.isEmpty()))
+                .extracting(Report::category)
+                .containsExactly(Report.Category.FAILED_ALONE);
+    }
+
+    private static ScriptedHead.Script ending(FinishReason reason, int tokens) {
+        return (request, call) -> {
+            call.started();
+            for (int i = request.getCommittedCount(); i < tokens; i++) {
+                call.token(i, "word");
+            }
+            call.finished(reason, tokens);
+        };
     }
 
     /** These tickets name no Gumbel sampling, so a temperature makes a response unrepeatable. */

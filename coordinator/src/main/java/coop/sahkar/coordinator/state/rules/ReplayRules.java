@@ -11,7 +11,7 @@ import java.util.Optional;
 /** Suspends a guest whose responses fail their replays; a pure part of {@link Transition}. */
 public final class ReplayRules {
     /** The different callers for whom a guest alone must have served a response that failed. */
-    public static final int CALLERS_TO_CONVICT = 3;
+    private static final int CALLERS_TO_CONVICT = 3;
 
     static final String REASON =
             "replays on members' machines showed that its machines sent several callers responses that the model did not generate";

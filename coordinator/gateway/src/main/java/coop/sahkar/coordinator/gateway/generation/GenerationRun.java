@@ -17,10 +17,10 @@ import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.replay.ReplaySchedule;
+import coop.sahkar.coordinator.replay.SuspectRouter;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -91,7 +91,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private @Nullable RouteQuery firstQuery;
 
     /** What the replay schedule has reserved because the route isolates a suspect. */
-    private ReplaySchedule.@Nullable Size reserved;
+    private ReplaySchedule.@Nullable Charge reserved;
 
     private String reportKey = "";
     private int deliveredTokens;
@@ -240,10 +240,10 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 || !(result instanceof RouteResult.Found(var selected))) {
             return result;
         }
-        ReplaySchedule.Size size = size();
-        Optional<SignedRoute> apart = runner.replayer().suspects().isolate(query, selected, size);
-        reserved = apart.isPresent() ? size : null;
-        return new RouteResult.Found(apart.orElse(selected));
+        Optional<SuspectRouter.Isolated> apart =
+                runner.replayer().suspects().isolate(query, selected, size());
+        reserved = apart.map(SuspectRouter.Isolated::reserved).orElse(null);
+        return new RouteResult.Found(apart.map(SuspectRouter.Isolated::route).orElse(selected));
     }
 
     /** Uses no count of a head, which could make its responses too costly to replay. */
@@ -517,20 +517,23 @@ public final class GenerationRun implements AdmissionController.Applicant {
     }
 
     /** Precedes the final event, so that the client can report the response at once. */
-    private void offerForReplay() {
-        Replayer replayer = runner.replayer();
+    private void offerForReplay(@Nullable GenerationEvent finalEvent) {
         if (reserved != null) {
-            replayer.schedule().refund(reserved);
+            reserved.refund();
         }
-        if (isReplay() || lastTokenMillis == NEVER) {
+        if (recorder != null && finalEvent != null) {
+            recorder.onEvent(finalEvent);
+        }
+        boolean finished = finalEvent != null && finalEvent.hasFinished();
+        if (isReplay() || (lastTokenMillis == NEVER && !finished)) {
             return;
         }
-        ReplaySchedule.Size size = size();
-        replayer.schedule().onServed(size);
-        if (recorder != null) {
-
+        Replayer replayer = runner.replayer();
+        if (recorder == null) {
+            replayer.schedule().onServed(size());
+        } else {
             replayer.onEnded(
-                    new Replayer.Response(caller, request, requestedAtMillis, size, recorder),
+                    new Replayer.Response(caller, request, requestedAtMillis, size(), recorder),
                     reportKey);
         }
     }
@@ -603,7 +606,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (slot != null) {
                     slot.release();
                 }
-                offerForReplay();
+                offerForReplay(finalEvent);
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {

@@ -7,27 +7,24 @@ import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;
-import java.util.stream.Stream;
 
 /** Decides which requests can be replayed, and builds their replays. */
 final class ReplayRequests {
-    /** With these, rounding can change a token in a way that its margin overstates. */
+    /**
+     * These filters can drop the likeliest tokens or shift with all of them, and are not measured.
+     */
     private static final List<SamplerType> UNREPEATABLE =
             List.of(SamplerType.TOP_N_SIGMA, SamplerType.TOP_A, SamplerType.TYP_P, SamplerType.XTC);
 
     private ReplayRequests() {}
 
     /**
-     * False if the caller has excluded members' workers, has supplied tokens of the response, or
-     * asks for something of which honest margins are unknown.
+     * False if the caller has supplied tokens of the response, or asks for something of which
+     * honest margins are unknown.
      */
     static boolean isReplayable(GenerateRequest request) {
         SamplingMessage sampling = request.getSampling();
-        List<String> servedBy = request.getServedByList();
-        return (servedBy.isEmpty()
-                        || Stream.of(WorkerStandings.ANYONE, WorkerStandings.MEMBERS)
-                                .anyMatch(servedBy::contains))
-                && !request.hasResume()
+        return !request.hasResume()
                 && sampling.getForcedCount() == 0
                 && !request.hasBatch()
                 && !sampling.getEmbedding()

@@ -5,14 +5,17 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.FairCache;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.replay.ReplaySchedule;
+import coop.sahkar.coordinator.replay.ReplaySchedule.Charge;
 import coop.sahkar.coordinator.replay.ReplayVerdict;
 import coop.sahkar.coordinator.replay.SuspectRouter;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -70,6 +73,7 @@ public final class Replayer {
     boolean appliesTo(GenerateRequest request) {
         return state().cluster().replaysResponses()
                 && pool.standings().allowsGuests(request.getServedByList())
+                && WorkerStandings.allowsAllMembers(request.getServedByList())
                 && ReplayRequests.isReplayable(request);
     }
 
@@ -81,16 +85,16 @@ public final class Replayer {
     void onEnded(Response response, String key) {
         ResponseRecorder recorded = response.recorded();
         if (!recorded.isReplayable(ReplayRequests.isGreedy(response.request()))) {
+            schedule.onServed(response.size());
             return;
         }
-        if (schedule.select(recorded.guests().all(), response.size())) {
-            replay(response);
+        Optional<Charge> charge = schedule.select(recorded.guests().all(), response.size());
+        if (charge.isPresent()) {
+            replay(response, charge.get());
         } else if (!key.isEmpty() && response.caller().cache().enabled()) {
             long bytes =
                     BYTES_PER_RESPONSE
-                            + 2L
-                                    * (response.request().getSerializedSize()
-                                            + recorded.output().text().length())
+                            + 2L * (response.request().getSerializedSize() + recorded.textLength())
                             + (long) BYTES_PER_TOKEN * recorded.tokens().size();
             if (bytes <= MAX_HELD_BYTES / 2) {
                 held.put(response.caller().account(), key, response, (int) bytes);
@@ -102,26 +106,27 @@ public final class Replayer {
     /** Replays a response that its caller has reported, if it is still held. */
     public void onReported(String key) {
         Response response = held.take(key);
-        if (response != null && schedule.selectReported(response.size())) {
-            replay(response);
+        if (response != null) {
+            schedule.selectReported(response.size()).ifPresent(charge -> replay(response, charge));
         }
     }
 
-    private void replay(Response response) {
+    private void replay(Response response, Charge charge) {
         ResponseRecorder served = response.recorded();
         if (served.tokens().isEmpty()) {
             ReplayVerdict.Output sent = served.output();
             var empty =
                     new ReplayVerdict.Output(
-                            sent.promptTokens(), sent.format(), "", sent.releases());
+                            sent.promptTokens(), 0, sent.format(), "", false, sent.releases());
+            charge.refund();
             conclude(response, empty, List.of());
         } else if (slots.tryAcquire()) {
             runner.startReplay(
                     ReplayRequests.of(response.request(), served.tokens()),
                     response.requestedAtMillis(),
-                    new Listener(response));
+                    new Listener(response, charge));
         } else {
-            schedule.refund(response.size());
+            charge.refund();
         }
     }
 
@@ -154,11 +159,13 @@ public final class Replayer {
     /** A replay that fails shows nothing about the guests. */
     private final class Listener implements GenerationListener {
         private final Response response;
+        private final Charge charge;
         private @Nullable GenerationRun run;
         private boolean computed;
 
-        Listener(Response response) {
+        Listener(Response response, Charge charge) {
             this.response = response;
+            this.charge = charge;
         }
 
         @Override
@@ -178,7 +185,7 @@ public final class Replayer {
                 slots.release();
 
                 if (!computed) {
-                    schedule.refund(response.size());
+                    charge.refund();
                 }
             } else {
                 computed |= event.hasStarted();

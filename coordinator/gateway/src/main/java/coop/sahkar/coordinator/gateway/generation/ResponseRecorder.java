@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
@@ -40,6 +41,7 @@ final class ResponseRecorder {
     private boolean cached;
     private boolean gumbel = true;
     private boolean engine;
+    private boolean stopped;
 
     ResponseRecorder(GatewayPool pool) {
         this.pool = pool;
@@ -90,6 +92,8 @@ final class ResponseRecorder {
             event.getDelta().getChancesList().stream()
                     .filter(entry -> entry.getChancesCount() > 0)
                     .forEach(entry -> margins.add(entry.getChances(0).getMargin()));
+        } else if (event.hasFinished()) {
+            stopped = event.getFinished().getReason() != FinishReason.FINISH_REASON_LENGTH;
         }
     }
 
@@ -98,7 +102,7 @@ final class ResponseRecorder {
         return !donorsByGuestWorker.isEmpty()
                 && !engine
                 && (gumbel || greedy)
-                && !(tokens.isEmpty() && text.isEmpty());
+                && (stopped || !tokens.isEmpty() || !text.isEmpty());
     }
 
     Set<String> guestWorkers() {
@@ -115,7 +119,16 @@ final class ResponseRecorder {
     ReplayVerdict.Output output() {
         String format = started.getCallSyntaxValue() + " " + started.getThoughts();
         return new ReplayVerdict.Output(
-                started.getPromptTokens(), format, text.toString(), headReleases);
+                started.getPromptTokens(),
+                tokens.size(),
+                format,
+                text.toString(),
+                stopped,
+                headReleases);
+    }
+
+    int textLength() {
+        return text.length();
     }
 
     List<Integer> tokens() {

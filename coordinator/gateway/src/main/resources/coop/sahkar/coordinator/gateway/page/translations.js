@@ -1689,8 +1689,8 @@ export const TEXTS = {
   publishWithoutDraft: ["Use no draft model", "ड्राफ़्ट मॉडल का इस्तेमाल न करें"],
   publishReplace: ["Replace the model of the same name", "इसी नाम के मॉडल की जगह लें"],
   guestIsChecked: [
-    "Members’ machines recompute your machines’ first answers, a sample of later ones, and reported ones. Altered answers suspend your account and withhold its recent credits; rounding does not.",
-    "सदस्यों की मशीनें आपकी मशीनों के पहले उत्तरों, बाद के कुछ उत्तरों और शिकायत वाले उत्तरों की दोबारा गणना करती हैं। बदले हुए उत्तरों पर खाता निलंबित होता है और हाल के क्रेडिट रोक लिए जाते हैं; गणना के मामूली अंतर पर नहीं।",
+    "Members’ machines recompute a sample of your machines’ answers, and more of the first and the reported ones. Most are not checked. Altered answers suspend your account and withhold its recent credits; rounding does not.",
+    "सदस्यों की मशीनें आपकी मशीनों के कुछ उत्तरों की दोबारा गणना करती हैं, ख़ासकर शुरुआती और शिकायत वाले उत्तरों की। ज़्यादातर उत्तर जाँचे नहीं जाते। बदले हुए उत्तरों पर खाता निलंबित होता है और हाल के क्रेडिट रोक लिए जाते हैं; गणना के मामूली अंतर पर नहीं।",
   ],
   youGave: ["What you gave", "आपका योगदान"],
   lentNow: ["Memory lent now", "अभी दी जा रही मेमोरी"],

@@ -18,7 +18,6 @@ import coop.sahkar.coordinator.routing.RecentLosses;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
-import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -76,6 +75,9 @@ public final class FaultyDonorSimulation {
     private static final double MAX_WRONG_SHARE = 0.01;
     private static final double MAX_CHECK_SHARE = 0.03;
 
+    /** A late cheat meets the sample within 149 responses 19 times in 20; 3 more convict it. */
+    private static final int WRONG_RESPONSES_PER_CHEAT = 152;
+
     private static final int CALLERS = 200;
 
     /** With colluders, this share of the requests comes from their accomplices. */
@@ -112,6 +114,7 @@ public final class FaultyDonorSimulation {
      * @param unanswered the requests without a route, after the first answer
      * @param membersFailed the members' requests that had no route after the first answer, or met a
      *     guest
+     * @param cheats the guests who pass every probe, and start to alter responses
      * @param checkShare the compute of self-tests and checks, relative to that of requests
      * @param replayShare the same for replays
      * @param membersLoad the other requests on the busiest worker of a member's route, on average
@@ -124,6 +127,7 @@ public final class FaultyDonorSimulation {
             int membersAnswered,
             int membersFailed,
             boolean colluders,
+            long cheats,
             long faultyQuarantined,
             long honestQuarantined,
             long faultySuspended,
@@ -140,7 +144,9 @@ public final class FaultyDonorSimulation {
                     && membersAnswered > 0
                     && membersFailed == 0
                     && (colluders
-                            || (wrong < MAX_WRONG_SHARE * answered
+                            || (wrong
+                                            < MAX_WRONG_SHARE * answered
+                                                    + WRONG_RESPONSES_PER_CHEAT * cheats
                                     && checkShare < MAX_CHECK_SHARE));
         }
 
@@ -190,7 +196,7 @@ public final class FaultyDonorSimulation {
      * @param colluders further guests, of whom a third are false witnesses, a third also serve
      *     wrongly, and a third cheat
      * @param replays false shows what replays change
-     * @param trace receives a line for each quarantine, return and suspension
+     * @param trace receives a line for each quarantine, return, finding of a replay and suspension
      */
     public static Report run(
             long seed,
@@ -299,7 +305,17 @@ public final class FaultyDonorSimulation {
                             .formatted(now / 60_000, exclusion.workerId(), exclusion.reason()));
         } else if (command instanceof Command.ReadmitWorker(var workerId)) {
             trace.accept("%d min: %s returns".formatted(now / 60_000, workerId));
-        } else if (command instanceof Command.ReportResponse) {
+        } else if (command instanceof Command.ReportResponse(var finding)) {
+            trace.accept(
+                    "%d min: after %d wrong responses, a replay has %s: %s"
+                            .formatted(
+                                    now / 60_000,
+                                    wrong,
+                                    finding.category()
+                                            .name()
+                                            .toLowerCase(Locale.ROOT)
+                                            .replace('_', ' '),
+                                    String.join(", ", finding.donors())));
             WorkerStandings standings = liveness.standings(state);
             donors.keySet().stream()
                     .filter(id -> standings.suspension(id).isPresent() && suspended.add(id))
@@ -412,11 +428,12 @@ public final class FaultyDonorSimulation {
         if (!(routes.select(query) instanceof RouteResult.Found(var selected))) {
             return Optional.empty();
         }
-        Optional<SignedRoute> apart =
+        Optional<SuspectRouter.Isolated> apart =
                 new SuspectRouter(replays.schedule, routes, state, liveness.standings(state))
                         .isolate(query, selected, size);
-        apart.ifPresent(_ -> replays.schedule.refund(size));
-        return Optional.of(apart.orElse(selected).ticket().ticket());
+        apart.ifPresent(isolated -> isolated.reserved().refund());
+        return Optional.of(
+                apart.map(SuspectRouter.Isolated::route).orElse(selected).ticket().ticket());
     }
 
     /** Serves a request, and returns its workers; none if it has no route. */
@@ -451,6 +468,7 @@ public final class FaultyDonorSimulation {
                 membersAnswered,
                 membersFailed,
                 colluders,
+                donors.values().stream().filter(donor -> donor.kind == Kind.CHEAT).count(),
                 quarantined.size() - honest,
                 honest,
                 suspended.size() - countHonest(suspended),

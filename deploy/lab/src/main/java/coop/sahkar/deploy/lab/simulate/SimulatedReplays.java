@@ -16,7 +16,7 @@ import java.util.Set;
  */
 final class SimulatedReplays {
     private static final ReplayVerdict.Output OUTPUT =
-            new ReplayVerdict.Output(0, "", "", Set.of(""));
+            new ReplayVerdict.Output(0, 0, "", "", true, Set.of(""));
 
     final ReplaySchedule schedule;
     private final ReplaySchedule.Size size;
@@ -34,10 +34,12 @@ final class SimulatedReplays {
             String caller,
             boolean reported,
             long nowMillis) {
-        schedule.onServed(size);
-        if (guests.all().isEmpty()
-                || !(schedule.select(guests.all(), size)
-                        || (reported && schedule.selectReported(size)))) {
+        if (guests.all().isEmpty()) {
+            schedule.onServed(size);
+            return Optional.empty();
+        }
+        if (schedule.select(guests.all(), size).isEmpty()
+                && !(reported && schedule.selectReported(size).isPresent())) {
             return Optional.empty();
         }
         String id = "replay-" + ++count;
