@@ -118,8 +118,7 @@ public final class Replayer {
             var empty =
                     new ReplayVerdict.Output(
                             sent.promptTokens(), 0, sent.format(), "", false, sent.releases());
-            charge.refund();
-            conclude(response, empty, List.of());
+            conclude(response, empty, List.of()); // still charged, which limits such findings
         } else if (slots.tryAcquire()) {
             runner.startReplay(
                     ReplayRequests.of(response.request(), served.tokens()),
@@ -183,7 +182,6 @@ public final class Replayer {
                 conclude(response, replayed.output(), replayed.margins());
             } else if (event.hasFailed()) {
                 slots.release();
-
                 if (!computed) {
                     charge.refund();
                 }
