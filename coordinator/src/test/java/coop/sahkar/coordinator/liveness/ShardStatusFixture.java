@@ -8,6 +8,34 @@ import org.jspecify.annotations.Nullable;
 public final class ShardStatusFixture {
     private ShardStatusFixture() {}
 
+    /** An idle shard with 512 cells. */
+    public static ShardStatus serving(
+            String modelId, Span span, ShardStatus.Projector projector, ShardStatus.Engine engine) {
+        return new ShardStatus(
+                modelId,
+                span,
+                ShardStatus.Phase.SERVING,
+                0,
+                0,
+                "",
+                512,
+                0,
+                0,
+                0,
+                0,
+                0,
+                ShardStatus.TokenTimings.UNKNOWN,
+                new ShardStatus.RepairStats(0, 0, 0),
+                new ShardStatus.PrefixCacheStats(0, 0, 0),
+                ShardStatus.Draft.NONE,
+                projector,
+                null,
+                ShardStatus.TurnCounts.NONE,
+                null,
+                ShardStatus.Flex.NONE,
+                engine);
+    }
+
     public static ShardStatus of(
             String modelId,
             Span span,

@@ -183,28 +183,10 @@ class OutageTest {
     @Test
     void everyRequestWaitsForAnExternalEngineToRestart() {
         ShardStatus engine =
-                new ShardStatus(
+                ShardStatusFixture.serving(
                         model.id(),
                         SPAN,
-                        Phase.SERVING,
-                        0,
-                        0,
-                        "",
-                        512,
-                        0,
-                        0,
-                        0,
-                        0,
-                        0,
-                        TokenTimings.UNKNOWN,
-                        new ShardStatus.RepairStats(0, 0, 0),
-                        new ShardStatus.PrefixCacheStats(0, 0, 0),
-                        ShardStatus.Draft.NONE,
                         ShardStatus.Projector.NONE,
-                        null,
-                        ShardStatus.TurnCounts.NONE,
-                        null,
-                        ShardStatus.Flex.NONE,
                         new ShardStatus.Engine("Ollama", false, 1));
         leases.onReport("a", stream, 1, List.of(engine), now);
         leases.onReport("a", stream, 1, List.of(), now);

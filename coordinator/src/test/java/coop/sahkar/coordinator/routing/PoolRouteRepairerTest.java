@@ -204,28 +204,7 @@ class PoolRouteRepairerTest {
         long attachment = addWorker(id, span);
         leases.setTraits(id, attachment, WorkerTraits.of(Capability.IMAGE_ROWS));
         ShardStatus shard =
-                new ShardStatus(
-                        model.id(),
-                        span,
-                        Phase.SERVING,
-                        0,
-                        0,
-                        "",
-                        512,
-                        0,
-                        0,
-                        0,
-                        0,
-                        0,
-                        TokenTimings.UNKNOWN,
-                        new ShardStatus.RepairStats(0, 0, 0),
-                        new ShardStatus.PrefixCacheStats(0, 0, 0),
-                        ShardStatus.Draft.NONE,
-                        projector,
-                        null,
-                        ShardStatus.TurnCounts.NONE,
-                        null,
-                        ShardStatus.Flex.NONE);
+                ShardStatusFixture.serving(model.id(), span, projector, ShardStatus.Engine.NONE);
         leases.onReport(id, attachment, 1, List.of(shard), NOW);
     }
 

@@ -122,10 +122,6 @@ final class PageHtml {
                                     shownField(limit),
                                     escape(shown.apply(limit))));
         }
-        String introduction =
-                errors.isEmpty()
-                        ? "<p>Changes apply at once, and are remembered. An empty field means the default.</p>"
-                        : "<p class=\"error\" role=\"alert\">Nothing was saved. Correct the marked fields.</p>";
         return DOCUMENT.formatted(
                 COLOURS,
                 """
@@ -157,8 +153,14 @@ final class PageHtml {
                 """
                         .formatted(
                                 HistoryHtml.of(status.notice().getHistory()) + week(saved),
-                                introduction,
+                                introduction(errors),
                                 fields));
+    }
+
+    private static String introduction(Map<Limit, String> errors) {
+        return errors.isEmpty()
+                ? "<p>Changes apply at once, and are remembered. An empty field means the default.</p>"
+                : "<p class=\"error\" role=\"alert\">Nothing was saved. Correct the marked fields.</p>";
     }
 
     /** A grid of the week's hours, in local time. */
