@@ -7,6 +7,7 @@ import com.google.common.net.InetAddresses;
 import coop.sahkar.coordinator.accounts.PeopleService.Selection;
 import coop.sahkar.coordinator.accounts.SignupService.SignedUp;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.coordinator.state.rules.OwnershipRules;
@@ -86,6 +87,13 @@ class ModerationTest extends OpenPoolFixture {
         assertThat(Stream.of("attic", "shed").filter(id -> standings().allows(list, id)))
                 .containsExactly(workers.split(" ", -1));
         assertThat(standings().allowsGuests(list)).isEqualTo(workers.contains("shed"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"@anyone, true", "@members ravi, true", "ravi, false", "ravi asha, false"})
+    void aListOfAccountsExcludesOtherMembers(String servedBy, boolean allowed) {
+        assertThat(WorkerStandings.allowsAllMembers(List.of(servedBy.split(" ", -1))))
+                .isEqualTo(allowed);
     }
 
     @Test
