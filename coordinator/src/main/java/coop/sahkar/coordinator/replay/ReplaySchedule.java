@@ -135,9 +135,11 @@ public final class ReplaySchedule {
     /** Adds these guests' response to the budget, and charges for its replay if that is due. */
     public synchronized Optional<Charge> select(List<String> donors, Size size) {
         // A replay of a cached chat costs more than its response did, so it is rarer.
-        double share = SAMPLE_SHARE * Math.min(1, size.servedRows() / size.replayRows());
+        double share =
+                SAMPLE_SHARE * Math.min(1, (OVERHEAD_ROWS + size.servedRows()) / size.replayRows());
         // Each response pays the sample's expected cost, so a long sampled one leaves no debt.
-        earn(size.model(), BUDGET_SHARE * size.servedRows() - share * size.replayRows());
+        double sampleRows = SAMPLE_SHARE * Math.min(size.servedRows(), size.replayRows());
+        earn(size.model(), BUDGET_SHARE * size.servedRows() - sampleRows);
         if (random.nextDouble() < share) {
             return Optional.of(() -> {});
         }

@@ -56,6 +56,15 @@ class ReplayScheduleTest {
     }
 
     @Test
+    void shortResponsesAreSampledAsOftenAsLongOnes() {
+        replays(ReplaySchedule.FIRST_RESPONSES, "a");
+        Size word = new Size("m", 10, 0, 1);
+
+        assertThat(IntStream.range(0, 10_000).filter(_ -> serve("a", word)).count())
+                .isBetween(150L, 250L);
+    }
+
+    @Test
     void newAccountsAndReportsOfCachedChatsStayWithinThreePercent() {
         Random random = new Random(2);
         double served = 0;
