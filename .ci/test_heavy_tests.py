@@ -1,5 +1,6 @@
 """Tests the choice of heavy tests, in a copy of the sources without Git history."""
 
+import re
 import shutil
 import subprocess
 import tempfile
@@ -38,6 +39,19 @@ class HeavyTestsTest(unittest.TestCase):
                 due = self.heavy_tests("due").split()
                 source.write_bytes(original)
                 self.assertEqual(len(due), 8, due)
+
+    def test_a_library_makes_all_tests_due_and_a_release_does_not(self):
+        shutil.copy(self.hashes, self.passes)
+        poms = {pom: pom.read_text() for pom in self.root.rglob("pom.xml")}
+        own = re.findall(r"<version>[^<]*", poms[self.root / "pom.xml"])[0]
+        for tag, due in ((own, {"ContainerIT", "JavaLibraryIT"}), ("<netty.version>", None)):
+            with self.subTest(tag):
+                for pom, text in poms.items():
+                    pom.write_text(text.replace(tag, tag + "1"))
+                actual = set(self.heavy_tests("due").split())
+                for pom, text in poms.items():
+                    pom.write_text(text)
+                self.assertEqual(actual, due or set(self.hashes.read_text().split()[::2]))
 
     def test_only_a_pass_without_skips_is_recorded(self):
         self.passes.write_text("")
