@@ -256,6 +256,9 @@ class OpenPoolPagesIT extends AtAFollower {
                 "/invite#" + InBrowser.fragment(page.locator("#invitation-link").textContent());
         signUp(raider, link, "raider1");
         signUp(raider, link, "raider2");
+        // The secrets stay when the previous account's chats are put away.
+        raider.page().locator("#install-command").waitFor();
+        assertThat(raider.page().locator("#api-key, #recovery-code").count()).isEqualTo(2);
         leave(raider);
 
         InBrowser.selectTab(page, "Moderation");

@@ -315,8 +315,9 @@ function App() {
       !addsDevice &&
       loaded &&
       h(AccountPage, { about, account, membership, reloadAccount }),
+    // Without a key, it would lose its state whenever the chat page's key changes.
     visitedInvite.current &&
-      h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
+      h(InvitePage, { key: "invite", about, account, membership, hidden: page !== "invite" }),
     page === "help" && h(HelpPage, { visit }),
     page === "together" &&
       loaded &&
