@@ -16,9 +16,9 @@ import java.util.random.RandomGenerator;
  * thread-safe.
  *
  * <p>A random sample is always replayed, so that neither callers nor new accounts can exhaust it.
- * The rest of the budget is shared by three accounts. A replay of any size may overdraw an account
- * that is in credit, so a long prompt is checked too, and delays only replays of its own kind. A
- * failure makes its donors suspects, and starts their count of passes again.
+ * The rest of the budget is shared by three buckets. A replay of any size may overdraw a bucket
+ * that is in credit, so a long prompt is checked too. A failure makes its donors suspects, and
+ * starts their count of passes again.
  *
  * <p>Compute is counted in batched rows. A replay costs one for each token.
  */
@@ -32,7 +32,7 @@ public final class ReplaySchedule {
     /** The budget grows by this share of all responses' compute. */
     private static final double BUDGET_SHARE = 0.025;
 
-    /** Each pass of a donor leaves this much more of their account to donors with fewer. */
+    /** Each pass of a donor leaves this much more of their bucket to donors with fewer. */
     private static final int RESERVED_ROWS_PER_PASS = 200;
 
     private static final int ROWS_PER_GENERATED_TOKEN = 4;
@@ -47,7 +47,7 @@ public final class ReplaySchedule {
     private final RandomGenerator random;
 
     /** By model and by donor, least recently changed first. */
-    private final SequencedMap<String, Map<Account, Double>> budgets = new LinkedHashMap<>();
+    private final SequencedMap<String, Map<Bucket, Double>> budgets = new LinkedHashMap<>();
 
     private final SequencedMap<String, Standing> standings = new LinkedHashMap<>();
 
@@ -69,14 +69,14 @@ public final class ReplaySchedule {
     }
 
     /** A part of a model's budget. It starts full. */
-    private enum Account {
+    private enum Bucket {
         LONE_FAILURES(8_192),
         REPORTS(8_192),
         FIRST_RESPONSES(16_384);
 
         final int maxRows;
 
-        Account(int maxRows) {
+        Bucket(int maxRows) {
             this.maxRows = maxRows;
         }
     }
@@ -88,26 +88,40 @@ public final class ReplaySchedule {
         void refund();
     }
 
-    /**
-     * The passes count since the last failure.
-     *
-     * @param alone whether nothing but this donor explains one of its failures
-     */
-    private record Standing(int passes, int failures, boolean alone) {
-        static final Standing NEW = new Standing(0, 0, false);
+    /** The most urgent comes first. */
+    private enum Suspicion {
+        /** Nothing but this donor explains one of its failures. */
+        FAILED_ALONE,
+        FAILED,
+        NONE
+    }
+
+    /** The passes count since the last failure. */
+    private record Standing(int passes, int failures, Suspicion suspicion) {
+        static final Standing NEW = new Standing(0, 0, Suspicion.NONE);
 
         boolean isSuspect() {
-            return failures > 0 && passes < PASSES_TO_CLEAR;
+            return suspicion != Suspicion.NONE;
+        }
+
+        Standing passed() {
+            int count = Math.min(FIRST_RESPONSES, passes + 1);
+            return new Standing(
+                    count, failures, count < PASSES_TO_CLEAR ? suspicion : Suspicion.NONE);
+        }
+
+        Standing failed(Category finding) {
+            boolean alone = finding == Category.FAILED_ALONE || suspicion == Suspicion.FAILED_ALONE;
+            return new Standing(0, failures + 1, alone ? Suspicion.FAILED_ALONE : Suspicion.FAILED);
         }
 
         /** A conviction takes three replays, which other suspects must not prevent. */
-        List<Account> accounts() {
-            if (!isSuspect()) {
-                return passes < FIRST_RESPONSES ? List.of(Account.FIRST_RESPONSES) : List.of();
-            }
-            return alone
-                    ? List.of(Account.values())
-                    : List.of(Account.FIRST_RESPONSES, Account.REPORTS);
+        List<Bucket> buckets() {
+            return switch (suspicion) {
+                case FAILED_ALONE -> List.of(Bucket.values());
+                case FAILED -> List.of(Bucket.FIRST_RESPONSES, Bucket.REPORTS);
+                case NONE -> passes < FIRST_RESPONSES ? List.of(Bucket.FIRST_RESPONSES) : List.of();
+            };
         }
 
         int reservedRows() {
@@ -117,8 +131,7 @@ public final class ReplaySchedule {
 
     /** Those whose replay is the most urgent come first. */
     private static final Comparator<Standing> URGENCY =
-            Comparator.comparing((Standing standing) -> !standing.isSuspect())
-                    .thenComparing(standing -> !(standing.isSuspect() && standing.alone()))
+            Comparator.comparing(Standing::suspicion)
                     .thenComparingInt(Standing::passes)
                     .thenComparingInt(standing -> -standing.failures());
 
@@ -146,12 +159,12 @@ public final class ReplaySchedule {
         return donors.stream()
                 .map(this::standing)
                 .min(URGENCY)
-                .flatMap(first -> charge(first.accounts(), first.reservedRows(), size));
+                .flatMap(first -> charge(first.buckets(), first.reservedRows(), size));
     }
 
     /** Charges for the replay of a response that its caller has reported, if the budget allows. */
     public synchronized Optional<Charge> selectReported(Size size) {
-        return charge(List.of(Account.REPORTS), 0, size);
+        return charge(List.of(Bucket.REPORTS), 0, size);
     }
 
     /** Returns the most suspect of these donors, if one is. */
@@ -163,7 +176,7 @@ public final class ReplaySchedule {
 
     /** Sets aside the cost of a replay of a suspect's next response, if the budget allows. */
     public synchronized Optional<Charge> reserve(String suspect, Size size) {
-        return charge(standing(suspect).accounts(), 0, size);
+        return charge(standing(suspect).buckets(), 0, size);
     }
 
     /** A dispute is neither a pass nor a failure. */
@@ -173,17 +186,7 @@ public final class ReplaySchedule {
         }
         for (String donor : verdict.donors()) {
             Standing old = standing(donor);
-            boolean alone =
-                    (old.isSuspect() && old.alone())
-                            || verdict.finding().equals(Optional.of(Category.FAILED_ALONE));
-            standings.putLast(
-                    donor,
-                    verdict.finding().isPresent()
-                            ? new Standing(0, old.failures() + 1, alone)
-                            : new Standing(
-                                    Math.min(FIRST_RESPONSES, old.passes() + 1),
-                                    old.failures(),
-                                    alone));
+            standings.putLast(donor, verdict.finding().map(old::failed).orElseGet(old::passed));
             if (standings.size() > Transition.MAX_WORKERS) {
                 standings.pollFirstEntry();
             }
@@ -194,12 +197,12 @@ public final class ReplaySchedule {
         return standings.getOrDefault(donor, Standing.NEW);
     }
 
-    private Map<Account, Double> budget(String model) {
-        Map<Account, Double> budget = budgets.get(model);
+    private Map<Bucket, Double> budget(String model) {
+        Map<Bucket, Double> budget = budgets.get(model);
         if (budget == null) {
-            budget = new EnumMap<>(Account.class);
-            for (Account account : Account.values()) {
-                budget.put(account, (double) account.maxRows);
+            budget = new EnumMap<>(Bucket.class);
+            for (Bucket bucket : Bucket.values()) {
+                budget.put(bucket, (double) bucket.maxRows);
             }
         }
         budgets.putLast(model, budget);
@@ -209,30 +212,30 @@ public final class ReplaySchedule {
         return budget;
     }
 
-    /** Charges the first of these accounts that has more than the reserved rows. */
-    private Optional<Charge> charge(List<Account> accounts, int reservedRows, Size size) {
-        Map<Account, Double> budget = budget(size.model());
-        for (Account account : accounts) {
-            if (budget.getOrDefault(account, 0.0) > reservedRows) {
-                add(budget, account, -size.replayRows());
-                return Optional.of(() -> add(budget, account, size.replayRows()));
+    /** Charges the first of these buckets that has more than the reserved rows. */
+    private Optional<Charge> charge(List<Bucket> buckets, int reservedRows, Size size) {
+        Map<Bucket, Double> budget = budget(size.model());
+        for (Bucket bucket : buckets) {
+            if (budget.getOrDefault(bucket, 0.0) > reservedRows) {
+                add(budget, bucket, -size.replayRows());
+                return Optional.of(() -> add(budget, bucket, size.replayRows()));
             }
         }
         return Optional.empty();
     }
 
-    /** The accounts that are not full get equal parts. */
+    /** The buckets that are not full get equal parts. */
     private void earn(String model, double rows) {
-        Map<Account, Double> budget = budget(model);
-        List<Account> open =
+        Map<Bucket, Double> budget = budget(model);
+        List<Bucket> open =
                 budget.entrySet().stream()
                         .filter(entry -> entry.getValue() < entry.getKey().maxRows)
                         .map(Map.Entry::getKey)
                         .toList();
-        open.forEach(account -> add(budget, account, rows / open.size()));
+        open.forEach(bucket -> add(budget, bucket, rows / open.size()));
     }
 
-    private synchronized void add(Map<Account, Double> budget, Account account, double rows) {
-        budget.merge(account, rows, (old, added) -> Math.min(account.maxRows, old + added));
+    private synchronized void add(Map<Bucket, Double> budget, Bucket bucket, double rows) {
+        budget.merge(bucket, rows, (old, added) -> Math.min(bucket.maxRows, old + added));
     }
 }

@@ -65,7 +65,12 @@ public record ReplayVerdict(Optional<Category> finding, List<String> donors) {
 
     private static boolean hasOtherText(Output served, Output replayed) {
         if (!replayed.stopped() && replayed.completionTokens() < served.completionTokens()) {
-            return false; // the members' route has a shorter context
+            // The members' route has a shorter context, which may end within a character.
+            int common =
+                    Math.min(
+                            replayed.text().replaceFirst("\uFFFD{1,3}$", "").length(),
+                            served.text().length());
+            return !replayed.text().regionMatches(0, served.text(), 0, common);
         }
         // The replay also has the text that a head held back when its client left.
         return !replayed.text().startsWith(served.text())

@@ -99,9 +99,15 @@ class ReplayVerdictTest {
     }
 
     @Test
-    void aReplayThatTheMembersContextCutsShortShowsOnlyItsMargins() {
-        Output cutShort = new Output(7, 1, "", "He", false, Set.of("new"));
-        assertThat(ReplayVerdict.of(ALONE, HELLO, cutShort, List.of()).finding()).isEmpty();
+    void aReplayThatTheMembersContextCutsShortShowsOnlyItsOwnPart() {
+        Output cutShort = new Output(7, 1, "", "He\uFFFD", false, Set.of("new"));
+
+        assertThat(List.of(text("Heß"), text("H")))
+                .allSatisfy(served ->
+                        assertThat(ReplayVerdict.of(ALONE, served, cutShort, List.of()).finding())
+                                .isEmpty());
+        assertThat(ReplayVerdict.of(ALONE, text("Buy now"), cutShort, List.of()))
+                .isEqualTo(found(Category.FAILED_ALONE, "a"));
         assertThat(ReplayVerdict.of(ALONE, HELLO, cutShort, JUNK))
                 .isEqualTo(found(Category.FAILED_ALONE, "a"));
     }

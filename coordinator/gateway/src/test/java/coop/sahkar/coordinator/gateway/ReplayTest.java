@@ -110,6 +110,21 @@ class ReplayTest {
         };
     }
 
+    @Test
+    void membersNeverReadARequestThatOnlyCertainAccountsMayServe() {
+        fixture.caller.post("/v1/signup", "{\"name\":\"lina\"}");
+        fixture.pool.markAsGuests(
+                "g", fixture.pool.log.state().accounts().findByName("lina").orElseThrow().id());
+
+        chat(GREEDY + ",\"served_by\":[\"lina\"]");
+        chat(GREEDY + ",\"served_by\":[\"lina\",\"@members\"],\"stop\":\"last\"");
+
+        assertThat(guests.requests).hasSize(2);
+        await().until(() ->
+                members.requests.stream().anyMatch(run -> run.getRequest().getStopCount() > 0));
+        assertThat(members.requests).hasSize(1);
+    }
+
     /** These tickets name no Gumbel sampling, so a temperature makes a response unrepeatable. */
     @Test
     void whatCannotBeRepeatedIsNotReplayed() {

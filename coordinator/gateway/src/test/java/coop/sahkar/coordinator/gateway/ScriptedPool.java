@@ -537,6 +537,10 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     /** Enrols a worker for an account that is no member. */
     void markAsGuests(String worker) {
+        markAsGuests(worker, "acct-" + worker);
+    }
+
+    void markAsGuests(String worker, String accountId) {
         PoolState state = log.state();
         Membership members = state.members();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
@@ -548,7 +552,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         nodes.size() + 1,
                         new Encoded(new byte[32]),
                         0,
-                        "acct-" + worker,
+                        accountId,
                         0));
         log.setState(
                 new PoolState(
