@@ -4,7 +4,7 @@
     <modelVersion>4.0.0</modelVersion>
     <groupId>coop.sahkar</groupId>
     <artifactId>sahkar-parent</artifactId>
-    <version>0.4.0</version>
+    <version>0.5.0</version>
     <packaging>pom</packaging>
     <name>Sahkar</name>
     <description>Free, cooperative inference of large language models.</description>

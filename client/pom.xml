@@ -5,7 +5,7 @@
     <parent>
         <groupId>coop.sahkar</groupId>
         <artifactId>sahkar-parent</artifactId>
-        <version>0.4.0</version>
+        <version>0.5.0</version>
     </parent>
     <artifactId>sahkar-client</artifactId>
     <name>Sahkar client</name>
