@@ -95,7 +95,7 @@ class ArchitecturesIT {
                         .release()
                         .equals(LlamaRelease.B4916.title());
         assumeFalse(old, "the build has no current llama.cpp");
-        running = TestPool.start(scratch);
+        running = TestPool.start(scratch).withProxies();
         for (int i = 1; i <= STAGES; i++) {
             pool().startWorker("worker-" + i);
         }
@@ -281,8 +281,14 @@ class ArchitecturesIT {
         ObjectNode request = chat.request(2 * SHORT, letters(random, SHORT));
         String prediction = chat.send(request).text.replace(SHORT, SHORT + 1, "?").toString();
         request.putObject("prediction").put("type", "content").put("content", prediction);
-        Reply drafted = chat.send(request);
-        return drafted.accepted > 0 && drafted.rejected > 0;
+        // On loopback, it depends on the processor whether a draft is worth its row.
+        pool().slowLinks();
+        try {
+            Reply drafted = chat.send(request);
+            return drafted.accepted > 0 && drafted.rejected > 0;
+        } finally {
+            pool().restoreLinks();
+        }
     }
 
     private boolean cachesATurn(LetterChat chat) throws Exception {
