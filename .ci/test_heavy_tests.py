@@ -40,18 +40,21 @@ class HeavyTestsTest(unittest.TestCase):
                 source.write_bytes(original)
                 self.assertEqual(len(due), 8, due)
 
-    def test_a_library_makes_all_tests_due_and_a_release_does_not(self):
+    def due_after_raising(self, version):
         shutil.copy(self.hashes, self.passes)
-        poms = {pom: pom.read_text() for pom in self.root.rglob("pom.xml")}
-        own = re.findall(r"<version>[^<]*", poms[self.root / "pom.xml"])[0]
-        for tag, due in ((own, {"ContainerIT", "JavaLibraryIT"}), ("<netty.version>", None)):
-            with self.subTest(tag):
-                for pom, text in poms.items():
-                    pom.write_text(text.replace(tag, tag + "1"))
-                actual = set(self.heavy_tests("due").split())
-                for pom, text in poms.items():
-                    pom.write_text(text)
-                self.assertEqual(actual, due or set(self.hashes.read_text().split()[::2]))
+        for pom in self.root.rglob("pom.xml"):
+            text = pom.read_text()
+            self.addCleanup(pom.write_text, text)
+            pom.write_text(text.replace(version, version + "1"))
+        return self.heavy_tests("due").split()
+
+    def test_a_new_library_version_makes_all_tests_due(self):
+        due = self.due_after_raising("<ratis.version>")
+        self.assertEqual(due, self.hashes.read_text().split()[::2])
+
+    def test_a_release_makes_only_the_tests_of_its_packages_due(self):
+        own = re.findall(r"<version>[^<]*", (self.root / "pom.xml").read_text())[0]
+        self.assertEqual(self.due_after_raising(own), ["ContainerIT", "JavaLibraryIT"])
 
     def test_only_a_pass_without_skips_is_recorded(self):
         self.passes.write_text("")
